@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/internal/members"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -74,7 +75,7 @@ const (
 	workCopies = 2
 	// uploadTimeout is how long an upload keeps its claim without a new piece.
 	uploadTimeout = 5 * time.Second
-	// sweepInterval is the time between two searches for abandoned sessions, while sessions hold too much.
+	// sweepInterval is the time between two searches for abandoned sessions: see [Peer.needsSweep].
 	sweepInterval = time.Second
 )
 
@@ -184,14 +185,24 @@ func (p *Peer) hasMemoryFor(c *command) bool {
 	return p.machine.ReplyBytes() < workCopies*p.config.Work.FullBytes
 }
 
-// needsSweep reports whether the sessions hold so much that the next upload or long reply might not fit. Below that, even a
-// client whose pieces take many seconds to arrive keeps them.
+// needsSweep reports whether other commands lack the memory or the disk space that sessions hold. Otherwise, even a client whose
+// pieces take many seconds to arrive keeps them.
 func (p *Peer) needsSweep() bool {
-	full := p.config.Work.FullBytes
-	return full > 0 && p.machine.ReplyBytes() > full && p.leadingTerm() != 0 && !p.halfApplied()
+	if p.leadingTerm() == 0 || p.halfApplied() {
+		return false
+	}
+	hasFullDisk := len(p.space.limits.Full) > 0 && p.members().Disks().Worst >= members.Full
+	return p.sessionsFillMemory() || (hasFullDisk && p.machine.ReplyBytes() > 0)
 }
 
-// sweep proposes a tick that frees the memory of abandoned sessions. Even an empty tick lets sessions expire, and reschedules timers.
+// sessionsFillMemory reports whether the sessions hold so much that the next upload or long reply might not fit.
+func (p *Peer) sessionsFillMemory() bool {
+	full := p.config.Work.FullBytes
+	return full > 0 && p.machine.ReplyBytes() > full
+}
+
+// sweep proposes a tick that frees what abandoned sessions hold. Even an empty tick lets sessions expire, and reschedules timers.
+// A full disk alone gets no empty ticks, because they would take its last space.
 func (p *Peer) sweep(ctx actors.Context) {
 	hasClaim := func(session uint64) bool { return p.work.findUpload(session) != nil }
 	var data []byte
@@ -202,7 +213,9 @@ func (p *Peer) sweep(ctx actors.Context) {
 		ctx.Mark(markSwept)
 	}
 	p.expiry.nextSweep = p.input.Now + sweepInterval
-	p.tick(ctx, data)
+	if len(data) > 0 || p.needsRescheduling() || p.sessionsFillMemory() {
+		p.tick(ctx, data)
+	}
 }
 
 // mayStartHeavy reports whether the claim for the next heavy request is granted.

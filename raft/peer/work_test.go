@@ -206,6 +206,7 @@ type abandonedTape struct {
 	budgetedTape
 	peer.Capped
 	bytes int
+	inUse bool // no session is abandoned
 }
 
 func (m *abandonedTape) Apply(e raft.Entry) []byte {
@@ -219,6 +220,9 @@ func (m *abandonedTape) Excess([]byte) int { return 0 }
 func (m *abandonedTape) ReplyBytes() int   { return m.bytes }
 
 func (m *abandonedTape) ChooseAbandoned(_ raft.Stamp, isActive func(uint64) bool) []byte {
+	if m.inUse {
+		return nil
+	}
 	if isActive(1) {
 		return []byte("sweep all but 1")
 	}
@@ -237,6 +241,26 @@ func TestLeaderSweepsOnlyWhileSessionsHoldTooMuch(t *testing.T) {
 	s.pass(time.Second)
 	s.run("")
 	expect(t, "applied", m.words, "sweep all", "piece", "sweep all but 1")
+}
+
+func TestLeaderSweepsForAFullDisk(t *testing.T) {
+	m := &abandonedTape{bytes: fullAllowance, inUse: true}
+	s := leadWithWork(t, m, &m.budgetedTape)
+	fill := func(full actors.NodeID) {
+		s.run("", post{node, peer.DiskLimits{Full: []peer.FullDisk{{Node: full}}}})
+		s.pass(3 * time.Second)
+		s.run("")
+	}
+	before := s.raft().Last
+	fill(1)
+	if last := s.raft().Last; last != before {
+		t.Errorf("the log has grown from %d to %d entries, although no session is abandoned", before, last)
+	}
+	m.inUse = false
+	fill(2)
+	expect(t, "applied beside the full disk of another group", m.words)
+	fill(1)
+	expect(t, "applied", m.words, "sweep all")
 }
 
 func TestWaitingUploadKeepsItsPlace(t *testing.T) {

@@ -2509,6 +2509,10 @@
   bug: a session loses its memory although it was used after the leader had chosen it
   package: kv
   checks: [TestSessionThatIsUsedAgainIsNotAbandoned]
+- id: DC04
+  bug: the pieces of a dead client keep a disk full until its session expires
+  package: raft/peer
+  checks: [TestLeaderSweepsForAFullDisk]
 - id: RS02
   bug: a full follower that stores no entries makes its group refuse writes
   scenarios: [full-minorities, full-minority-disks]
