@@ -221,23 +221,26 @@ func (h *heartbeats) othersSuffice(now time.Duration) bool {
 	return !reach.IsCutOff(&h.cluster, h.cluster.Span(), unfit)
 }
 
-// noteWithdrawals makes a node that has withdrawn hand over each group in which the remaining owners are a majority.
+// noteWithdrawals makes a node that has withdrawn hand over each group that has a fit successor and a majority without
+// the node. Other withdrawn owners count for that majority, because they keep voting and may be at the healthy end of a poor link.
 func (n *Node) noteWithdrawals(ctx actors.Context, list withdrawnMembers) {
 	n.withdrawn = list
 	if !slices.Contains(list, n.self) {
 		return
 	}
-	isUnfit := func(id ring.NodeID) bool {
+	isSelfOrDown := func(id ring.NodeID) bool {
 		member, _ := n.config.Map.Member(id)
-		return member.Down || slices.Contains(list, actors.NodeID(id))
+		return member.Down || actors.NodeID(id) == n.self
 	}
+	isFit := func(id ring.NodeID) bool { return !slices.Contains(list, actors.NodeID(id)) }
 	for _, replica := range n.peers {
 		p := wire.Partition(replica.group)
 		if !n.leads(p) {
 			continue
 		}
 		owners := n.config.Map.OwnersOf(p)
-		if remaining := slices.DeleteFunc(slices.Clone(owners), isUnfit); 2*len(remaining) > len(owners) {
+		remaining := slices.DeleteFunc(slices.Clone(owners), isSelfOrDown)
+		if 2*len(remaining) > len(owners) && slices.ContainsFunc(remaining, isFit) {
 			ctx.Send(replica.ref, n.lastResorts())
 			ctx.Send(replica.ref, message.TransferRequest{ID: uint64(replica.group)})
 		}

@@ -3606,6 +3606,10 @@
   bug: a node with a slow clock seems to lose heartbeats
   package: kv/node
   checks: [TestSlowerClockMissesNoHeartbeats]
+- id: MC10
+  bug: a lossy node keeps leading because the healthy end of another poor link has withdrawn too
+  package: sim/cluster
+  checks: [TestOnlyTheCauseOfPoorLinksWithdraws]
 
 # Go clients that log in as users
 - id: GU01

@@ -82,6 +82,9 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 		{"incoming loss", rules{network.Only{To: nodes{1}, Rule: loss}}, nodes{1}},
 		{"two lossy links", rules{network.Only{From: nodes{1}, To: nodes{4, 5}, Rule: loss}}, nodes{1}},
 		{"one lossy link", rules{network.Only{From: nodes{2}, To: nodes{3}, Rule: loss}}, nodes{3}},
+		{"a lossy node and a lossy link", rules{
+			network.Only{From: nodes{1}, Rule: loss}, network.Only{From: nodes{2}, To: nodes{3}, Rule: loss},
+		}, nodes{1, 3}},
 		{"slow links", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 800 * time.Millisecond}}}, nodes{1}},
 		{"another continent", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 300 * time.Millisecond}}}, nil},
 		{"almost too slow", rules{almostSlow}, nil},
@@ -112,6 +115,7 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 				lifts = append(lifts, r.network.Add(c.name, rule))
 			}
 			r.world.Run(15 * time.Second)
+			slices.Sort(withdrawn)
 			if !slices.Equal(withdrawn, c.want) || slices.ContainsFunc(c.want, leads) {
 				t.Fatalf("nodes %v have withdrawn, want %v; the leaders are %v", withdrawn, c.want, r.monitor.leaders)
 			}
