@@ -76,9 +76,10 @@ func (l *linkMeter) roundTrip() time.Duration {
 	return slices.Min(l.roundTrips)
 }
 
-// isTooSlow reports whether all recent round trips took at least half of the election timeout.
+// isTooSlow reports whether all recent round trips took at least 40% of the election timeout. With the default timeout, a
+// command across partitions then needs almost all of its own timeout.
 func (l *linkMeter) isTooSlow(timeout time.Duration) bool {
-	return len(l.roundTrips) == roundTripSamples && l.roundTrip() >= timeout/2
+	return len(l.roundTrips) == roundTripSamples && l.roundTrip() >= timeout*2/5
 }
 
 // distantMembers reports to the heartbeats' owner which members are clearly farther away than the nearest working member.

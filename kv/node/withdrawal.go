@@ -170,7 +170,7 @@ func (h *heartbeats) measureTrouble(now time.Duration) uint64 {
 	for i := range h.members {
 		m := &h.members[i]
 		l, missed := &m.link, h.missedPercent(&m.link.misses, now)
-		isSlow, isIdle := l.roundTrip() >= h.timeout*2/5, !h.isBusy(m, now) && !m.report.busy
+		isSlow, isIdle := l.roundTrip() >= h.timeout*7/20, !h.isBusy(m, now) && !m.report.busy
 		staysPoor := l.poor && (missed > calmMisses || isSlow)
 		l.poor = staysPoor || missed >= poorMisses || (l.isTooSlow(h.timeout) && isIdle)
 		switch {

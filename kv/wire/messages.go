@@ -306,7 +306,7 @@ type Hearing struct {
 
 	// RoundTrip is the shortest recent round trip of heartbeats, or zero if it is unknown.
 	RoundTrip time.Duration
-	// TooSlow reports that RoundTrip has reached half of the election timeout.
+	// TooSlow reports that RoundTrip has reached 40% of the election timeout.
 	TooSlow bool
 	// Overdue reports that several heartbeats are missing, although the other node is not yet Silent.
 	Overdue bool

@@ -72,7 +72,7 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 	type nodes = []actors.NodeID
 	type rules = []network.Rule
 	loss := network.Loss{Chance: 0.3}
-	almostSlow := network.Only{From: nodes{1}, Rule: network.Delay{Floor: 450 * time.Millisecond}}
+	almostSlow := network.Only{From: nodes{1}, Rule: network.Delay{Floor: 375 * time.Millisecond}}
 	for _, c := range []struct {
 		name  string
 		rules rules
@@ -85,7 +85,7 @@ func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 		{"a lossy node and a lossy link", rules{
 			network.Only{From: nodes{1}, Rule: loss}, network.Only{From: nodes{2}, To: nodes{3}, Rule: loss},
 		}, nodes{1, 3}},
-		{"slow links", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 800 * time.Millisecond}}}, nodes{1}},
+		{"slow links", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 450 * time.Millisecond}}}, nodes{1}},
 		{"another continent", rules{network.Only{From: nodes{1}, Rule: network.Delay{Floor: 300 * time.Millisecond}}}, nil},
 		{"almost too slow", rules{almostSlow}, nil},
 		{"a lossy link of an almost slow node", rules{almostSlow, network.Only{From: nodes{1}, To: nodes{4}, Rule: loss}}, nodes{1}},

@@ -29,7 +29,7 @@ const (
 	LinkBlocked  LinkState = "blocked"  // From cannot open a new connection
 	LinkMTU      LinkState = "mtu"      // the large packets of From are lost
 	LinkUnstable LinkState = "unstable" // it keeps failing for a moment
-	LinkTooSlow  LinkState = "too-slow" // its round trip has reached half of the election timeout
+	LinkTooSlow  LinkState = "too-slow" // its round trip has reached 40% of the election timeout
 )
 
 // A Link describes the connection between two members.
@@ -59,7 +59,7 @@ var linkFaults = map[LinkState]string{
 	LinkBlocked:  "%s cannot open new connections to %s",
 	LinkMTU:      "large packets from %s to %s are lost, probably because of a wrong MTU",
 	LinkUnstable: "%s and %s keep losing contact",
-	LinkTooSlow:  "the round trip between %s and %s exceeds half of the election timeout",
+	LinkTooSlow:  "the round trip between %s and %s exceeds 40%% of the election timeout",
 }
 
 // Describe explains the state of the link in a sentence.
