@@ -24,6 +24,7 @@ type scriptedCluster struct {
 
 	level      uint64
 	leaderless [2]bool
+	mute       [2]bool // the leader answers reads, but its batches are lost
 	applied    [2]raft.Stamp
 	published  [2]raft.Stamp       // the stamp of each partition's only message, or zero
 	order      [2]*kv.MessageOrder // the order of that message
@@ -80,7 +81,7 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 			b.To, b.First = wire.CursorAfter(at), at
 			b.Events = []kv.Event{{Kind: kv.Published, Name: "c", Order: s.order[p], Ends: uint64(at)}}
 		}
-		if m.Renew {
+		if m.Renew && !s.mute[p] {
 			s.deliver(to, b)
 		}
 	}
@@ -128,19 +129,21 @@ func TestFirstSubscription(t *testing.T) {
 
 // A message that precedes the first contact with a leader may be older than the subscription, or newer.
 func TestGuessedCursorNeitherSkipsNorReplays(t *testing.T) {
-	for _, early := range []bool{false, true} {
+	for _, c := range []struct{ early, mute bool }{{}, {early: true}, {mute: true}, {early: true, mute: true}} {
 		s := newScriptedCluster()
-		s.leaderless[1] = true
-		s.subscribe(4 * time.Second)
-		s.leaderless[1], s.applied[1] = false, 20
-		if early {
+		s.leaderless[1], s.mute[1] = !c.mute, c.mute
+		if _, err := s.subscribe(4 * time.Second); err != nil {
+			t.Fatalf("%+v: after four seconds, the subscription got %v", c, err)
+		}
+		s.leaderless[1], s.mute[1], s.applied[1] = false, false, 20
+		if c.early {
 			s.published[1] = 15
 		}
 		s.run(time.Second)
 		s.published[1] = 25
 		s.run(time.Second)
-		if errors.Is(s.lost, ErrLost) != early || (s.received == 1) == early {
-			t.Errorf("with an early message %t: received %d messages, and ended with %v", early, s.received, s.lost)
+		if errors.Is(s.lost, ErrLost) != c.early || (s.received == 1) == c.early {
+			t.Errorf("%+v: received %d messages, and ended with %v", c, s.received, s.lost)
 		}
 	}
 }

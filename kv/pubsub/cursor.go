@@ -25,8 +25,8 @@ const (
 	relayAfter = time.Second
 	// directInterval is how often a relayed cursor tries to reach its leader directly.
 	directInterval = 2 * time.Second
-	// guessAfter is how long the first subscription waits for the leader of a partition other than 0, before the cursor
-	// guesses its position from a replica. It is longer than a failover.
+	// guessAfter is how long the first subscription waits for a batch of a partition other than 0, before the cursor
+	// guesses its position. It is longer than a failover.
 	guessAfter = 3500 * time.Millisecond
 	// maxSilence is how long connections are kept without any batch from a partition that they depend on.
 	maxSilence = 5 * time.Second
@@ -92,7 +92,7 @@ type cursorState uint8
 const (
 	idle       cursorState = iota
 	starting               // the cursor has no position yet
-	guessed                // no leader has sent a batch; the position comes from a replica and may be too early
+	guessed                // no leader has sent a batch, and the position may be too early
 	confirming             // the position comes from the leader, but its feed has not answered yet
 	following
 )
@@ -142,8 +142,8 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 		return
 	}
 	a.setTimer(ctx)
-	if c.state == starting && !c.feed.Changes && c.feed.Partition != 0 && a.now-c.heardAt > guessAfter {
-		c.state = guessed
+	if !c.feed.Changes && c.feed.Partition != 0 && a.now-c.heardAt > guessAfter {
+		c.guess(ctx)
 	}
 	switch {
 	case c.searching || c.layoutAfter != 0 || (c.asked && a.now-c.askedAt >= searchAfter+c.roundTrip):
@@ -157,6 +157,15 @@ func (a *Actor) maintain(ctx actors.Context, c *cursor, needed bool) {
 	if c.relayTo != 0 && a.now-c.triedAt >= directInterval {
 		c.triedAt = a.now
 		a.read(ctx, c, c.relayTo)
+	}
+}
+
+// guess lets subscriptions continue without a cursor's first batch. A cursor that has found its leader forgets that leader,
+// because only a new read shows which messages may be older than those subscriptions.
+func (c *cursor) guess(ctx actors.Context) {
+	if c.state == starting || c.state == confirming {
+		c.leave(ctx, false)
+		c.state, c.leader, c.relayTo, c.searching = guessed, 0, 0, true
 	}
 }
 

@@ -3083,6 +3083,10 @@
   bug: a script's PUBLISH does not count pattern subscribers
   scenarios: [calm-features]
   checks: [subscribers-counted]
+- id: PS37
+  bug: a first subscription times out if a leader answers its read but sends no batch
+  package: kv/pubsub
+  checks: [TestGuessedCursorNeitherSkipsNorReplays]
   frontend: true
 - id: PS25
   bug: a round keeps its guess of a number of subscribers
