@@ -144,6 +144,8 @@ type History struct {
 	Moves map[Topic][]time.Duration
 	// Calm is set if the run had no faults.
 	Calm bool
+	// SlowStart is set if the nodes may take longer to start than a subscription waits.
+	SlowStart bool
 }
 
 // A published is a message together with its command.
@@ -192,7 +194,7 @@ func Check(h *History) []check.Violation {
 		for _, missing := range h.missing(in, s.Settled) {
 			c.fail(Complete, s.Closed, "%s stayed connected, but never received %s", s.Name, missing)
 		}
-		if h.Calm && s.Dropped && !h.closedByMove(s) {
+		if h.Calm && s.Dropped && !h.closedByMove(s) && !h.closedBeforeStart(s) {
 			c.fail(Connected, s.Closed, "%s was disconnected without a fault", s.Name)
 		}
 	}
@@ -217,6 +219,14 @@ func (h *History) closedByMove(s *Subscriber) bool {
 		}
 	}
 	return false
+}
+
+// closedBeforeStart reports whether a connection ended before a slowly starting cluster had committed any command. SUBSCRIBE
+// ends that way while partition 0 has no leader.
+func (h *History) closedBeforeStart(s *Subscriber) bool {
+	committedEarlier := func(c *Command) bool { return c.Outcome == Committed && c.Ended < s.Closed }
+	isConfirmed := func(one *Subscription) bool { return one.Confirmed != 0 }
+	return h.SlowStart && !slices.ContainsFunc(h.Commands, committedEarlier) && !slices.ContainsFunc(s.Subscriptions, isConfirmed)
 }
 
 func (c *checker) fail(rule string, at time.Duration, format string, args ...any) {
