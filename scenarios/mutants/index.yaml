@@ -3083,11 +3083,11 @@
   bug: a script's PUBLISH does not count pattern subscribers
   scenarios: [calm-features]
   checks: [subscribers-counted]
+  frontend: true
 - id: PS37
   bug: a first subscription times out if a leader answers its read but sends no batch
   package: kv/pubsub
   checks: [TestGuessedCursorNeitherSkipsNorReplays]
-  frontend: true
 - id: PS25
   bug: a round keeps its guess of a number of subscribers
   scenarios: [calm-features]
@@ -3612,8 +3612,8 @@
   checks: [TestSlowerClockMissesNoHeartbeats]
 - id: MC10
   bug: a lossy node keeps leading because the healthy end of another poor link has withdrawn too
-  package: sim/cluster
-  checks: [TestOnlyTheCauseOfPoorLinksWithdraws]
+  package: kv/node
+  checks: [TestWithdrawnLeaderHandsOverIfAFitOwnerCanLead]
 
 # Go clients that log in as users
 - id: GU01
