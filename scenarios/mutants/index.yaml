@@ -3088,6 +3088,10 @@
   bug: a first subscription times out if a leader answers its read but sends no batch
   package: kv/pubsub
   checks: [TestGuessedCursorNeitherSkipsNorReplays]
+- id: PS38
+  bug: shard messages swap if their rounds share only a partition that the subscriber does not follow
+  package: kv/internal/coordinator
+  checks: [TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition]
 - id: PS25
   bug: a round keeps its guess of a number of subscribers
   scenarios: [calm-features]

@@ -52,6 +52,8 @@ type Actor struct {
 	openAfter  time.Duration
 	// masterEpoch is the highest master epoch of any call or step. Steps pass it on, so it also follows moved keys.
 	masterEpoch uint64
+	// lastPublished holds the position of the newest message that a recent round has published in each partition.
+	lastPublished []kv.MessagePosition
 
 	task        *task  // opens an epoch or runs a round; or nil
 	round       *round // or nil

@@ -16,7 +16,8 @@ type attempt struct {
 	tries      int
 	replyBytes int
 	current    *call
-	messages   []published // in order
+	messages   []published          // in order
+	positions  []kv.MessagePosition // where the messages will be, once all results are true
 	shares     shares
 
 	// These fields describe the part that is running.

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv"
 )
@@ -41,7 +42,7 @@ func (r *round) addOrder(timeBefore int64) {
 }
 
 func (r *round) orderMessages(steps []*step) {
-	order := kv.MessageOrder{Round: kv.StepID{Epoch: r.id.Epoch, Round: r.id.Round}}
+	order := kv.MessageOrder{Round: kv.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, After: slices.Clone(r.lastPublished)}
 	ranks := map[int][]uint64{}
 	for i, m := range r.messages {
 		ranks[m.partition] = append(ranks[m.partition], uint64(i))
@@ -70,10 +71,24 @@ func (r *round) notePublished() {
 		s := r.steps[m.partition]
 		positions = append(positions, kv.MessagePosition{Partition: m.partition, Stamp: s.results[s.count-1].MessageStamp()})
 		if i+1 == len(r.messages) || r.messages[i+1].call != m.call {
+			r.positions = append(r.positions, positions...)
 			m.call.reply = kv.WithPublished(m.call.reply, kv.MergePositions(positions))
 			positions = positions[:0]
 		}
 	}
+}
+
+// positionLifetime is as long as feeds keep a message. A subscriber that lacks an older message is closed anyway.
+const positionLifetime = time.Minute
+
+// rememberPositions makes the messages of later rounds follow the messages of this committed round. The marks in the shared
+// partitions are not enough, because a subscriber of shard channels does not follow the partitions of the rounds' keys.
+func (r *round) rememberPositions() {
+	if len(r.positions) == 0 {
+		return
+	}
+	isOld := func(at kv.MessagePosition) bool { return at.Stamp+uint64(positionLifetime) < r.positions[0].Stamp }
+	r.lastPublished = kv.MergePositions(append(slices.DeleteFunc(r.lastPublished, isOld), r.positions...))
 }
 
 // addToEach adds one operation to each step, unless one of the steps is at the limits of a command. It reports whether

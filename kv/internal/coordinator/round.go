@@ -220,6 +220,7 @@ func (r *round) decide() {
 	switch result := &q.Results[0]; result.Code {
 	case kv.OK:
 		r.noteCommitted(d)
+		r.rememberPositions()
 		r.chargeCalls()
 		r.expectCallers()
 		r.counts.Rounds, r.counts.Calls = r.counts.Rounds+1, r.counts.Calls+uint64(len(r.calls))

@@ -1,0 +1,51 @@
+package coordinator_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/sim/network"
+)
+
+// A messageLog is a subscriber that records payloads.
+type messageLog struct {
+	messageCounter
+	payloads []string
+}
+
+func (l *messageLog) Message(m pubsub.Message) { l.payloads = append(l.payloads, string(m.Payload)) }
+
+// The subscriber follows the partitions of the two channels, but not the partition of the key that orders the transactions.
+func TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition(t *testing.T) {
+	const subscriberNode = 2
+	w, subscriber := newWorld(t), &messageLog{}
+	otherClient := actors.Ref{Node: actors.ClientBit | 2, Name: client.Name}
+	w.AddNode(otherClient.Node, func(spawn func(string, actors.Actor) actors.Ref) {
+		spawn(otherClient.Name, router.NewActor(router.ActorConfig{Contacts: []actors.NodeID{1}, Once: true}))
+	})
+	hub := pubsub.NewHub(func(m actors.Message) { w.Send(actors.Ref{Node: subscriberNode, Name: pubsub.Name}, m) }, nil)
+	hub.Open(subscriber).Subscribe(pubsub.Shard, []string{"a", "c"}, func(error) {})
+	w.Run(time.Second)
+	lag := network.Delay{Floor: 300 * time.Millisecond}
+	w.net.Add("lag", network.Only{From: []actors.NodeID{4, 5, 6}, To: []actors.NodeID{subscriberNode}, Rule: lag})
+
+	publish := func(from actors.Ref, text string) {
+		transaction := &router.Call{Ops: []kv.Op{{Kind: kv.Begin}, w.parse("SET b 1").Ops[0], w.parse(text).Ops[0]}}
+		transaction.Done = func(*router.Call) {}
+		w.Send(from, router.Submit{Calls: []*router.Call{transaction}})
+	}
+	decided := false
+	w.onCommand(func(c kv.Command) { decided = decided || isDecide(c) })
+	publish(client, "SPUBLISH a first")
+	w.RunUntil(func() bool { return decided }, time.Second)
+	publish(otherClient, "SPUBLISH c second")
+	w.Run(2 * time.Second)
+	if want := []string{"first", "second"}; !slices.Equal(subscriber.payloads, want) {
+		t.Errorf("the subscriber received %q, want %q", subscriber.payloads, want)
+	}
+}
