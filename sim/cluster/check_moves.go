@@ -39,6 +39,8 @@ type moveWatch struct {
 type sizeSample struct {
 	until time.Duration
 	bytes int
+	// sessionBytes is what the partition's sessions held besides, which is replies and the pieces of uploads.
+	sessionBytes int
 }
 
 // watchMoves checks each move at the moment when a controller proposes it.
@@ -81,6 +83,7 @@ func (w *moveWatch) recordSize(g check.Group) {
 	if store := w.run.monitor.newest[g]; store != nil {
 		summary := store.Summary()
 		sample.bytes, w.evicts = int(summary.MemoryBytes), w.evicts || summary.Evictable > 0
+		sample.sessionBytes = w.run.sessionBytes(g)
 	}
 	for len(samples) > 0 && samples[0].until < sample.until-reportAge {
 		samples = samples[1:]
@@ -108,6 +111,21 @@ func (w *moveWatch) recentMemory(p int) sizeRange {
 	return size
 }
 
+// recentSnapshot estimates the length of a partition's snapshot. The lower bound leaves out what its sessions have held for less
+// than reportAge, such as an upload in progress.
+func (w *moveWatch) recentSnapshot(p int) sizeRange {
+	r, g := w.run, groupAt(p)
+	lasting := r.sessionBytes(g)
+	for _, sample := range w.sizes[g] {
+		if sample.until >= r.world.Now()-reportAge {
+			lasting = min(lasting, sample.sessionBytes)
+		}
+	}
+	memory, length := w.recentMemory(p), r.privateReplicas[g].snapshotBytes()
+	settled := length - (r.sessionBytes(g) - lasting)
+	return sizeRange{memory.scaled(settled, r.partitionBytes(p)).least, memory.scaled(length, r.partitionBytes(p)).most}
+}
+
 // memoryPercent returns how much of its memory limit a server uses once the moves of a map are complete, before it drops any replica.
 func (w *moveWatch) memoryPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
 	limit := w.run.limitOf(id)
@@ -127,7 +145,7 @@ func (w *moveWatch) diskPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
 	}
 	for p := range m.Owners {
 		if slices.Contains(m.Holders(p), id) {
-			size := w.recentMemory(p).scaled(r.privateReplicas[groupAt(p)].snapshotBytes(), r.partitionBytes(p))
+			size := w.recentSnapshot(p)
 			held, largest = held.plus(size), sizeRange{max(largest.least, size.least), max(largest.most, size.most)}
 		}
 	}

@@ -115,11 +115,17 @@ func (r *run) makeSpace(copies, keys, keyBytes int) {
 // replyBytes returns the total size of the replies that the partitions' sessions remember.
 func (r *run) replyBytes() (sum int) {
 	for p := range r.partitions() {
-		if machine, isCapped := r.monitor.newest[groupAt(p)].(peer.Capped); isCapped {
-			sum += machine.ReplyBytes()
-		}
+		sum += r.sessionBytes(groupAt(p))
 	}
 	return sum
+}
+
+// sessionBytes returns the size of the replies and pieces that a group's sessions hold.
+func (r *run) sessionBytes(g check.Group) int {
+	if machine, isCapped := r.monitor.newest[g].(peer.Capped); isCapped {
+		return machine.ReplyBytes()
+	}
+	return 0
 }
 
 func (r *run) running() []actors.NodeID {
