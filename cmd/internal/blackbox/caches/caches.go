@@ -23,6 +23,16 @@ type caches struct {
 	// reading counts the trackers that still read, and finished is closed when the final replies are known.
 	reading  int
 	finished chan struct{}
+	// flushes holds the periods in which the database was flushed or swapped.
+	flushes []driver.Period
+	// expiries holds the keys that were given a TTL.
+	expiries []pendingExpiry
+}
+
+// A pendingExpiry is a change that happens unless its key is flushed first.
+type pendingExpiry struct {
+	coherence.Change
+	setAt time.Duration // when the TTL was sent
 }
 
 // The workload has databases of its own, so that it can flush them.
@@ -86,6 +96,7 @@ func Run(w *driver.Workload) {
 		s.readFinalReplies(c)
 	})
 	w.Join()
+	s.recordExpiries()
 	w.Fail(coherence.Check(&s.history)...)
 	invalidated := func(c *coherence.Cache) bool { return len(c.Invalidations) > 0 }
 	w.Require(slices.ContainsFunc(s.history.Caches, invalidated), "no invalidation was received")
@@ -95,7 +106,8 @@ func (s *caches) flush(c *driver.Client) {
 	for range 2 {
 		c.SleepUnless(time.Duration(c.Rand.Int64N(int64(c.Duration/2+1))), c.Stopped)
 		flush := driver.Pick(c.Rand, []driver.Command{driver.Write("FLUSHDB"), driver.Write("SWAPDB", cacheDatabase, otherCacheDatabase)})
-		c.Send(driver.Pick(c.Rand, []driver.Way{driver.Plain, driver.Transaction}), flush)
+		r := c.Send(driver.Pick(c.Rand, []driver.Way{driver.Plain, driver.Transaction}), flush)[0]
+		s.flushes = append(s.flushes, driver.Period{From: r.Began, To: r.Ended})
 	}
 }
 
@@ -198,7 +210,17 @@ func (s *caches) expire(c *driver.Client, pair cachePair) {
 	if r.OK() && driver.Number(r.Value) == 1 && !c.Conditions.WrongClocks {
 		earliest, latest := r.Began+ttl-time.Millisecond, r.Ended+ttl+removalTime
 		change := coherence.Change{Key: key, Cause: "expiry", Began: earliest, Ended: latest, Expiry: true}
-		s.history.Changes = append(s.history.Changes, change)
+		s.expiries = append(s.expiries, pendingExpiry{change, r.Began})
+	}
+}
+
+// recordExpiries adds the expiries to the history, except for those whose keys may have been flushed before their deadlines.
+func (s *caches) recordExpiries() {
+	for _, e := range s.expiries {
+		cameFirst := func(flush driver.Period) bool { return flush.To > e.setAt && flush.From < e.Began }
+		if !slices.ContainsFunc(s.flushes, cameFirst) {
+			s.history.Changes = append(s.history.Changes, e.Change)
+		}
 	}
 }
 
