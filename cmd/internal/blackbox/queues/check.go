@@ -31,6 +31,7 @@ type queueHistory struct {
 	refusals    map[string][]driver.Period // see [driver.Config.Refusals]
 	waiterMoves map[string][]time.Duration // see [driver.Config.WaiterMoves]
 	healedAt    time.Duration
+	faults      driver.Faults
 }
 
 // A queueItem is a unique element and its queue.
@@ -53,8 +54,10 @@ type queuePop struct {
 	count int
 	moves bool
 	taken []queueItem
-	// address is the port to which it was sent.
-	address string
+	// address is the port to which it was sent, and node is the [driver.Node.Address] of that port's node.
+	address, node string
+	// inPipeline is set if it was sent behind other commands.
+	inPipeline bool
 	// readsEachKey is set if it takes elements from all of its keys, and not only from the first that has any.
 	readsEachKey bool
 	// isFinal is set if it stands for the elements that were left at the end.
@@ -208,7 +211,7 @@ func (c *queueCheck) shouldHaveTaken(pop *queuePop, push *queuePush) bool {
 // checkEnd requires a reason for the way in which a wait has ended.
 func (c *queueCheck) checkEnd(pop *queuePop) {
 	unblocked := pop.Unblock.MayHaveRun() && pop.Unblock.Began < pop.Ended
-	timedOut := pop.timeout > 0 && (c.wrongClocks || pop.Ended-pop.Began >= pop.timeout)
+	timedOut := pop.timeout > 0 && (c.wrongClocks || pop.Ended-pop.Began >= pop.timeout || c.wasDrained(pop))
 	switch {
 	case pop.Outcome == driver.Rejected && !(unblocked && pop.UnblockWithError):
 		c.failf(driver.WaitsEnd, pop.Ended, "%s was unblocked with an error that nobody had asked for", pop.text)
@@ -217,6 +220,13 @@ func (c *queueCheck) checkEnd(pop *queuePop) {
 	case len(pop.taken) > 0 && c.releasedInTime(pop):
 		c.failf(driver.WaitsEnd, pop.Ended, "%s returned %v, which was pushed after its wait had been ended", pop.text, pop.taken)
 	}
+}
+
+// wasDrained reports whether a stopping node may have let a pop time out early. The rule is in the section "Draining clients" of
+// docs/limits.md. A node that has crashed sends no reply.
+func (c *queueCheck) wasDrained(pop *queuePop) bool {
+	isStop := func(f driver.Fault) bool { return f.Effect == driver.Down }
+	return pop.inPipeline && slices.ContainsFunc(c.faults.Of(pop.node, driver.Period{From: pop.Ended, To: pop.Ended}), isStop)
 }
 
 // checkStuck requires that a healed cluster leaves no client blocked while one of its queues has an element.

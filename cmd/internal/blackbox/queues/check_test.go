@@ -120,6 +120,22 @@ func TestQueueHistories(t *testing.T) {
 		h.pops = pops{pop(1, 702, driver.Succeeded, "a2", parked), pop(3, 602, driver.Succeeded, "a1", parked)}
 		drivertest.ExpectOnly(t, WaitersServedInOrder, h.check())
 	})
+	stop := driver.Fault{Period: driver.Period{From: 8 * ms, To: 20 * ms}, Effect: driver.Down, Node: "stopping"}
+	for _, test := range []struct {
+		name, node string
+		inPipeline bool
+		want       string
+	}{
+		{"early timeout in a drained pipeline", "stopping", true, ""},
+		{"early timeout of a single drained pop", "stopping", false, driver.WaitsEnd},
+		{"early timeout beside a stopping node", "other", true, driver.WaitsEnd},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			early := pop(1, 9, driver.Succeeded, "", waits(10), func(p *queuePop) { p.node, p.inPipeline = test.node, test.inPipeline })
+			h := queueHistory{pops: pops{early}, faults: driver.Faults{List: []driver.Fault{stop}}}
+			drivertest.ExpectOnly(t, test.want, h.check())
+		})
+	}
 	overtaken := queueHistory{pushes: pushes{a1, a2}, pops: pops{pop(2, 22, driver.Succeeded, "a2", parked), pop(4, 12, driver.Succeeded, "a1", parked)}}
 	for _, test := range []struct {
 		name, node string

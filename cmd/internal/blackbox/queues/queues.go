@@ -258,6 +258,7 @@ func (s *queueSet) record(c *driver.Client, step queueStep, r driver.Result, pos
 		return
 	}
 	pop.Timing, pop.text, pop.address = driver.TimingOf(r, position*maxBatch), step.String(), c.ConnectedTo
+	pop.node, pop.inPipeline = c.NodeOf(c.ConnectedTo).Address, position > 0
 	pop.readsEachKey = s.kind == streamQueue
 	s.pops = append(s.pops, pop)
 	if !r.OK() {
@@ -292,6 +293,10 @@ func (q *queues) checkAll(c *driver.Client) {
 	if c.Refusals != nil {
 		c.Wait(func() { refusals = c.Refusals() })
 	}
+	var faults driver.Faults
+	if c.Faults != nil {
+		c.Wait(func() { faults = c.Faults() })
+	}
 	served := false
 	for _, s := range q.all {
 		served = served || slices.ContainsFunc(s.pops, func(p *queuePop) bool { return p.waits && len(p.taken) > 0 })
@@ -299,7 +304,7 @@ func (q *queues) checkAll(c *driver.Client) {
 			return
 		}
 		s.healedAt, s.wrongClocks, s.calm = c.HealedAt, c.Conditions.WrongClocks, c.Conditions.Calm
-		s.slowStart = c.Conditions.SlowStart
+		s.slowStart, s.faults = c.Conditions.SlowStart, faults
 		s.refusals, s.waiterMoves = refusals, s.readWaiterMoves(c)
 		c.Fail(s.check()...)
 	}
