@@ -50,7 +50,7 @@ func (d *drill) losePredicted() {
 		}
 		d.sleep(r.plan.Elastic.Grace + rebuildTime)
 		// Each later plan starts from whichever moves have ended by then, so it may find room that status could not foresee.
-		hasFoundRoom := r.isRebuilt() && *plans > 1
+		hasFoundRoom := loss.Healing == "no room" && r.isRebuilt() && *plans > 1
 		d.require(r.isRebuilt() == (loss.Healing == "complete") || hasFoundRoom, check.StatusTrue,
 			"status predicted %+v, but the owners are %d and the controller reports %v", loss, r.newestMap().Owners, r.monitor.waits)
 	}
