@@ -14,14 +14,15 @@ func (r *replica) startWaiting(now time.Duration) {
 }
 
 // noteReceived updates a replica's contact times for a message that it received. Only the kind of the message matters.
-func (r *replica) noteReceived(m *raft.Message, now time.Duration) {
+// A message that the replica may have ignored need not have woken it.
+func (r *replica) noteReceived(m *raft.Message, now time.Duration, mayBeIgnored bool) {
 	if m.Kind == raft.TellCommit { // it neither wakes a follower nor delays an election
 		return
 	}
 	r.followerContact = now
 	r.noteStale(m)
 	if r.quiesced && m.Kind != raft.Quiesce && !(r.stale && m.From == r.lastLeader) {
-		r.quiesced, r.leaderContact, r.waitsSince = false, now, now // as if it had just heard from its leader
+		r.quiesced, r.leaderContact, r.waitsSince = mayBeIgnored, now, now // as if it had just heard from its leader
 	}
 	if m.Kind != raft.RequestPreVote {
 		r.waitsSince = now
@@ -30,6 +31,13 @@ func (r *replica) noteReceived(m *raft.Message, now time.Duration) {
 		r.leaderContact = now
 		r.noteNewestEntry(m)
 	}
+}
+
+// mayIgnore reports whether the receiver of m may drop it unread. A node that does not know the feature level takes no
+// committed state from a node that has not met it, or that was removed.
+func (p *Protocol) mayIgnore(m *raft.Message) bool {
+	commits := m.Commit > 0 || m.Kind == raft.OfferSnapshot
+	return commits && p.MayNotSend != nil && p.MayNotSend(m.To, m.From)
 }
 
 // noteStale records whether m is a duplicate or is late, and therefore no proof that its sender is alive. Entries do

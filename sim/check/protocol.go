@@ -119,7 +119,7 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 // MessageReceived records that m reached its destination.
 func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 	r, now := p.replica(id, m.To), p.now()
-	r.noteReceived(&m, now)
+	r.noteReceived(&m, now, p.mayIgnore(&m))
 	p.noteRounds(r, &m)
 	switch m.Kind {
 	case raft.RequestPreVote, raft.RequestVote:
