@@ -13,8 +13,8 @@ func (r *replica) startWaiting(now time.Duration) {
 	r.waitsSince, r.quiescedAt, r.leaderContact, r.followerContact, r.ledAt = now, now, now, now, now
 }
 
-// noteReceived updates a replica's contact times for a message that it received. Only the kind of the message matters.
-// A message that the replica may have ignored need not have woken it.
+// noteReceived updates a replica's contact times for a message that it received. If mayBeIgnored is true, a quiesced
+// replica still counts as quiesced afterwards.
 func (r *replica) noteReceived(m *raft.Message, now time.Duration, mayBeIgnored bool) {
 	if m.Kind == raft.TellCommit { // it neither wakes a follower nor delays an election
 		return
