@@ -16,7 +16,7 @@ import (
 )
 
 func TestLoggedErrorsNeverChange(t *testing.T) {
-	const released = 109 // the rows of feature level 17; later rows are appended
+	const released = 109 // the rows of feature level 18; later rows are appended
 	var all []byte
 	for _, e := range loggedErrors[:released] {
 		all = fmt.Appendln(all, e.logged)

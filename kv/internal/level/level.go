@@ -47,7 +47,7 @@ const (
 	// Highest is the highest level that this source supports.
 	Highest = Fidelity
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
-	LastReleased = Pacing
+	LastReleased = Fidelity
 )
 
 // Remedy ends the error for a feature above the cluster's level. A node cannot see what keeps the level from rising.

@@ -29,7 +29,7 @@ var levels = []struct {
 	{Rules, 15, ""},
 	{Redelivery, 16, ""},
 	{Pacing, 17, "33dee11"},
-	{Fidelity, 18, ""},
+	{Fidelity, 18, "75285d0"},
 }
 
 func TestNumbersNeverChange(t *testing.T) {
