@@ -50,6 +50,8 @@ const (
 	PacingLevel = level.Pacing
 	// FidelityLevel has functions, remembers recent removals exactly for WATCH, and removes other differences from Redis.
 	FidelityLevel = level.Fidelity
+	// LimitsLevel raises the limits that stop programs written for Redis.
+	LimitsLevel = level.Limits
 	// Level is the highest level that this release supports.
 	Level = level.Highest
 )

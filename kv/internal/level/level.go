@@ -41,11 +41,13 @@ const (
 	Pacing = 17
 	// Fidelity has functions, remembers recent removals exactly for WATCH, and removes other differences from Redis.
 	Fidelity = 18
+	// Limits raises the limits that stop programs written for Redis.
+	Limits = 19
 )
 
 const (
 	// Highest is the highest level that this source supports.
-	Highest = Fidelity
+	Highest = Limits
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
 	LastReleased = Fidelity
 )

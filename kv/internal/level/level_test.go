@@ -30,6 +30,7 @@ var levels = []struct {
 	{Redelivery, 16, ""},
 	{Pacing, 17, "33dee11"},
 	{Fidelity, 18, "75285d0"},
+	{Limits, 19, ""},
 }
 
 func TestNumbersNeverChange(t *testing.T) {
