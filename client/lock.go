@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -55,8 +56,10 @@ type Lock struct {
 }
 
 // Lock waits until it has acquired the lock with the given key, or until ctx ends. It also waits while the cluster is
-// unavailable. The context does not limit how long the lock is held. Waiters are not served in order, and the lock is
-// not reentrant.
+// unavailable. The context does not limit how long the lock is held. The lock is not reentrant.
+//
+// Waiters get the lock in the order of their arrival, and a waiter that has died delays the next by up to a second.
+// [Client.TryLock] and clients of earlier releases may overtake them. Below feature level 19, there is no order.
 //
 // The option [TTL] sets how long the lock stays blocked after its holder has crashed. The default is 15 seconds, and
 // the minimum is 100 ms. A holder keeps the lock through an outage of almost half the TTL.
@@ -70,10 +73,12 @@ func (c *Client) Lock(ctx context.Context, key string, opts ...Option) (*Lock, e
 
 // lock waits for a lock, which afterwards runs its commands on holder.
 func (c *Client) lock(ctx context.Context, holder *Client, key string, opts []Option) (*Lock, error) {
+	queue := true
 	for attempts := 1; ; attempts++ {
 		c.tracer.noteRestart()
-		l, err := c.tryLock(ctx, *holder, key, opts)
-		// Wait with reads, which cost no disk write.
+		l, err := c.tryLock(ctx, *holder, key, opts, queue)
+		queue = !errors.Is(err, ErrOverloaded) // a leader whose queues are full can still grant the lock
+		// The attempt has not queued, so wait with reads, which cost no disk write.
 		for taken := errors.Is(err, ErrLocked); taken && sleep(ctx, backoff(attempts)); attempts++ {
 			found, _ := c.one(ctx, kv.Op{Kind: kv.Exists, Key: []byte(key)}) // it needs no permission for EXISTS
 			taken = found.Number == 1
@@ -93,11 +98,12 @@ func (c *Client) lock(ctx context.Context, holder *Client, key string, opts []Op
 // TryLock is like [Client.Lock], but does not wait for another owner. If there is one, the error wraps [ErrLocked].
 func (c *Client) TryLock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
 	traced, t := c.startTrace(ctx, "TRYLOCK")
-	l, err := traced.tryLock(ctx, *c, key, opts)
+	l, err := traced.tryLock(ctx, *c, key, opts, false)
 	return l, t.end(err)
 }
 
-func (c *Client) tryLock(ctx context.Context, holder Client, key string, opts []Option) (*Lock, error) {
+// tryLock makes one attempt. With queue, the attempt waits for its turn if the cluster supports that.
+func (c *Client) tryLock(ctx context.Context, holder Client, key string, opts []Option, queue bool) (*Lock, error) {
 	if err := options(opts).check("TTL"); err != nil {
 		return nil, lockError(key, Invalid, err)
 	}
@@ -109,7 +115,7 @@ func (c *Client) tryLock(ctx context.Context, holder Client, key string, opts []
 	if l.ttl < minLockTTL {
 		return nil, lockError(key, Invalid, fmt.Errorf("the TTL is %v; the minimum for a lock is %v", l.ttl, minLockTTL))
 	}
-	sent, err := l.acquire(ctx, c)
+	sent, err := l.acquire(ctx, c, queue)
 	if err != nil {
 		return nil, err
 	}
@@ -127,19 +133,25 @@ func lockError(key string, code Code, cause error) error {
 // starts later than that, and the remaining third allows for differences between clocks.
 func (l *Lock) validity() time.Duration { return l.ttl / 3 * 2 }
 
-// acquire creates the key and returns when its last write was sent. If a reply is so late that the lock is about to be
-// lost, it renews the key first.
-func (l *Lock) acquire(ctx context.Context, c *Client) (time.Time, error) {
+// acquire creates the key and returns when its last write was submitted. If that was so long ago that the lock may be about
+// to be lost, it renews the key first.
+func (l *Lock) acquire(ctx context.Context, c *Client, queue bool) (time.Time, error) {
 	condition := kv.IfAbsent
 	for range 4 {
 		sent := time.Now()
-		result, err := c.one(ctx, l.put(condition))
+		var wasHeld atomic.Bool
+		result, err := c.runOne(ctx, &Call{
+			Ops: []kv.Op{l.put(condition)}, Block: queue, Parked: func() { wasHeld.Store(true) },
+		})
 		switch {
 		case err != nil:
 			code := err.(*Error).Code
 			if code == Unknown || condition == kv.IfValue {
 				l.abandon()
 				code = Unavailable // even if the write takes effect, nobody will act as the lock's owner
+			}
+			if wasHeld.Load() && ctx.Err() != nil {
+				return sent, lockError(l.name, code, ErrLocked)
 			}
 			return sent, lockError(l.name, code, errors.Unwrap(err))
 		case result.Code == kv.Mismatch && condition == kv.IfAbsent:
@@ -175,7 +187,8 @@ func (l *Lock) deletion() kv.Op {
 
 // abandon deletes the key in the background. If that fails, the key expires.
 func (l *Lock) abandon() {
-	call := l.client.inSession(&Call{Ops: []kv.Op{l.deletion()}, Done: func(*Call) {}})
+	l.client.releases.begin()
+	call := l.client.inSession(&Call{Ops: []kv.Op{l.deletion()}, Done: func(*Call) { l.client.releases.end() }})
 	l.client.router.Submit([]*Call{call})
 }
 
@@ -238,6 +251,7 @@ func (l *Lock) Context() context.Context {
 func (l *Lock) Err() error { return context.Cause(l.Context()) }
 
 // Unlock stops renewing the lock and releases it. It never releases another owner's lock, and may be called again.
+// If ctx has already ended, as it usually has during a shutdown, Unlock still tries for two seconds.
 //
 // The error wraps [ErrLockLost] if the lock was lost before. After any other error the client continues to release the
 // lock in the background, unless that was denied. The lock is free at the latest when its TTL has passed.
@@ -247,6 +261,8 @@ func (l *Lock) Unlock(ctx context.Context) error {
 }
 
 func (l *Lock) unlock(ctx context.Context, c *Client) error {
+	c.releases.begin()
+	defer c.releases.end()
 	l.checkExpiry()
 	l.end(ErrUnlocked) // the holder must stop before anyone else can acquire the lock
 	l.mu.Lock()
@@ -254,6 +270,8 @@ func (l *Lock) unlock(ctx context.Context, c *Client) error {
 	l.released = true
 	l.mu.Unlock()
 
+	ctx, cancel := releaseContext(ctx)
+	defer cancel()
 	result, err := c.one(ctx, l.deletion())
 	gone := result.Code == kv.Mismatch || errors.Is(err, ErrWrongType)
 	if err != nil && !gone && !isDenial(err) {

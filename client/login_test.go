@@ -232,6 +232,18 @@ func TestLockEndsWhenRenewalIsDenied(t *testing.T) {
 	}
 }
 
+func TestUsersQueueForLocks(t *testing.T) {
+	s := startSecured(t, server.LocalConfig{})
+	c, ctx := s.allow("~lock +set +get +pexpire +del").connect(), soon(t)
+	first := must(c.Lock(ctx, "lock"))
+	second := make(chan *client.Lock)
+	go func() { second <- must(c.Lock(ctx, "lock")) }()
+	time.Sleep(50 * time.Millisecond)
+	must(0, first.Unlock(ctx))
+	must(0, (<-second).Unlock(ctx))
+	expectDenied(t, "another key", errOf(c.Lock(ctx, "other")), client.ErrInvalid)
+}
+
 func TestBlockedCommandEndsWithItsPermission(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: waits for renewals")

@@ -199,6 +199,16 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 	single := singleCalls.Get().(*singleCall)
 	call := &single.Call
 	call.Ops = append(single.ops[:0], op)
+	result, err := c.runOne(ctx, call)
+	if err == nil && ctx.Err() == nil { // otherwise the router may yet receive its cancellation
+		*single = singleCall{}
+		singleCalls.Put(single)
+	}
+	return result, err
+}
+
+// runOne is [Client.one] for a call that has its operation already.
+func (c *Client) runOne(ctx context.Context, call *Call) (kv.Result, error) {
 	results, err := c.run(ctx, call)
 	if err != nil {
 		return kv.Result{}, err
@@ -220,10 +230,6 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 	case kv.OnlyRanges:
 		cause = ErrLong
 	default:
-		if ctx.Err() == nil { // otherwise the router may yet receive its cancellation
-			*single = singleCall{}
-			singleCalls.Put(single)
-		}
 		return results[0], nil
 	}
 	return kv.Result{}, router.NewError(call, Invalid, cause)

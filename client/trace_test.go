@@ -121,10 +121,11 @@ func TestHookSeesEveryMethodOnce(t *testing.T) {
 				}
 				got := traces[0]
 				uncounted := got.Name == "ADMIN" || got.Name == "STATUS" || strings.HasSuffix(got.Name, "SUBSCRIBE")
+				sendsNothing := ctx == canceled && m.Name != "Unlock"
 				switch {
 				case r.ctx != ctx, got.Err != err, got.Start.IsZero(), got.Name == "", strings.Contains(got.Name, "PRIVATE"):
 					t.Errorf("%T.%s returned %v, and has the trace %+v", receiver, m.Name, err, got)
-				case ctx == canceled && got.Attempts > 0, ctx != canceled && err == nil && !uncounted && got.Attempts == 0:
+				case sendsNothing && got.Attempts > 0, ctx != canceled && err == nil && !uncounted && got.Attempts == 0:
 					t.Errorf("%T.%s returned %v after %d attempts", receiver, m.Name, err, got.Attempts)
 				}
 			}

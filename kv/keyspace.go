@@ -194,9 +194,7 @@ func (k *keyspace) overwrite(key []byte, old *table.Record, offset int64, b []by
 
 func (k *keyspace) remove(r *table.Record) {
 	k.mustWrite()
-	if r.Value.IsStream() {
-		k.observe(r.Key)
-	}
+	k.observe(r.Key)
 	k.noteRemoval(change{was: *r, db: k.db, removed: true, writer: k.writer})
 	k.noteChange(KeyChanged, r.Key, k.writer)
 	k.records.Delete([]byte(r.Key))
@@ -297,7 +295,7 @@ func (k *keyspace) commit() {
 	k.changes = recycle(k.changes, keptOps)[:0]
 }
 
-// Observe registers f to be called whenever a collection is stored at a key, or a stream is removed or replaced, even
+// Observe registers f to be called whenever a collection is stored at a key, a stream is replaced, or a key is removed, even
 // if that is undone later. It gets the [QualifiedKey], is called in the middle of a command, and must not use the
 // store.
 func (s *Store) Observe(f func(key string)) { s.observer = f }

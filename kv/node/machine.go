@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/waitable"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -266,7 +267,7 @@ func (m *machine) hasMoved(qualified string) bool {
 // Served implements [peer.Awaitable].
 func (m *machine) Served(result []byte) bool {
 	reply, err := kv.DecodeReply(result)
-	return err == nil && len(reply.Results) > 0 && reply.Results[0].Code != kv.Absent
+	return err == nil && waitable.EndsWait(reply.Results)
 }
 
 // TakeEvents implements [peer.Emitting] with a [*kv.Events].

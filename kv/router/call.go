@@ -79,6 +79,8 @@ type Call struct {
 	// limits each attempt to reach a leader. Stream does not order such a call, but among waiters that arrive within
 	// a millisecond the lowest stream is served first. Below [kv.KeyspaceLevel] the keys may be in several
 	// partitions, except for BLMOVE, BRPOPLPUSH, XREAD and XREADGROUP.
+	//
+	// From [kv.LimitsLevel] on, a [kv.PutExpiring] with [kv.IfAbsent] waits in the same way, until its key is absent.
 	Block bool
 	// Parked, if not nil, is called at most once, before Done, when a blocking call starts to wait. It must not block.
 	Parked func()

@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/waitable"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -21,7 +22,7 @@ func (u Unblock) String() string { return "Unblock " + u.Call.String() }
 
 // A waiter runs a call that blocks. It stands in line at the leaders of its keys. When its turn comes, it sends the
 // command as a separate call, the pop. It has one pop at a time, and does not end before that pop. So no element is
-// taken twice, or for a caller that has timed out.
+// taken twice, or for a caller that has timed out. The pop of a waiter for a lock is the write that creates the key.
 type waiter struct {
 	call    *Call
 	link    link[*waiter]    // in Actor.waiters
@@ -68,12 +69,11 @@ const triesShare = 4
 
 // block begins a call with Block, or reports false if its command cannot wait.
 func (a *Actor) block(c *Call) bool {
-	command := redis.Lookup(c.Ops[0].Args)
-	if len(c.Ops) > 1 || !command.Is(redis.Blocking) {
+	if len(c.Ops) > 1 || (waitable.IsLock(&c.Ops[0]) && a.maps.current.Level < kv.LimitsLevel) {
 		return false
 	}
-	wait, problem := command.Wait(c.Ops[0].Args)
-	if problem != "" || len(wait.Keys) == 0 {
+	wait := waitable.WaitOf(&c.Ops[0])
+	if len(wait.Keys) == 0 {
 		return false
 	}
 	p, err := a.locate(c)
@@ -347,7 +347,7 @@ func (t *ticket) popDone(pop *Call) {
 	}
 	failure, _ := pop.Err.(*Error)
 	switch {
-	case len(pop.Results) > 0 && pop.Results[0].Code != kv.Absent:
+	case waitable.EndsWait(pop.Results):
 		t.joined = pop.ticket == nil // otherwise the leader has seen the result, and needs no Leave
 		results := servedResults(pop.Results)
 		w.call.Repeated = len(results) - 1

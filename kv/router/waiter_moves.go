@@ -4,7 +4,7 @@ import (
 	"errors"
 
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/internal/waitable"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -50,7 +50,7 @@ func (w *waiter) follow() {
 	w.dropTickets()
 
 	op := w.wholeOp()
-	wait, _ := redis.Lookup(op.Args).Wait(op.Args)
+	wait := waitable.WaitOf(&op)
 	p, _ := a.locate(w.call)
 	w.takeTickets(wait, p)
 	for i := range w.tickets {

@@ -16,7 +16,7 @@ type Wait struct {
 	// Waiter is the client's number for the waiter.
 	Waiter uint64
 	// Keys are the keys to wait for. The wait ends when one of them holds an element of Type, which the state machine
-	// defines.
+	// defines. With the type zero, the wait ends when the key is absent.
 	Keys []string
 	Type uint8
 	// Conditions, if not empty, has one string for each key. The state machine uses it to decide which elements satisfy

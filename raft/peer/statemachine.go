@@ -141,7 +141,7 @@ type Job interface {
 type Awaitable interface {
 	// Peek returns the type of a key's value, or zero if there is none, and its number of elements.
 	Peek(key string) (kind uint8, elements int)
-	// Observe makes Apply call f with each key that may have gained elements. A nil f ends these calls.
+	// Observe makes Apply call f with each key that may have gained elements or was removed. A nil f ends these calls.
 	Observe(f func(key string))
 	// Served reports whether the result of a waiter's command ends its wait.
 	Served(result []byte) bool

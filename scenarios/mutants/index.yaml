@@ -3722,3 +3722,29 @@
   bug: a change that is reversed before its first move leaves libraries in the unused groups
   package: kv/internal/coordinator
   checks: [TestEarlyReversalFreesTheCopiesOfLibraries]
+
+# The queue of a lock
+- id: LQ01
+  bug: waiters for a lock poll instead of queueing
+  package: sim/simtest
+  checks: [TestLoopingWorkersTakeTurns]
+- id: LQ02
+  bug: the deletion of a lock calls no waiter
+  package: sim/simtest
+  checks: [TestLockPassesToTheFirstWaiter]
+- id: LQ03
+  bug: a frozen waiter holds up a lock for as long as a frozen client holds up a list
+  package: sim/simtest
+  checks: [TestLockSkipsWaitersThatAreGone]
+- id: LQ04
+  bug: an expired lock stays taken until its key is removed
+  package: sim/simtest
+  checks: [TestLockExpiresBehindOtherKeys]
+- id: LQ05
+  bug: Unlock with a canceled context sends nothing
+  package: sim/simtest
+  checks: [TestShutdownFreesTheLock]
+- id: LQ06
+  bug: Close cancels the release of a lock
+  package: sim/simtest
+  checks: [TestShutdownFreesTheLock]

@@ -111,7 +111,7 @@ func isClosed(c <-chan struct{}) bool {
 // Workers compete for a lock while nodes fail and holders are paused at various moments.
 func TestLockUnderFaults(t *testing.T) {
 	skipIfShort(t)
-	for _, scenario := range []string{"leader-crash", "lossy-network"} {
+	for _, scenario := range []string{"leader-crash", "lossy-network", "changing-partitions", "trial-upgrades"} {
 		t.Run(scenario, func(t *testing.T) {
 			simtest.Run(t, simtest.Config{Scenario: scenario, Seeds: 3}, competeForLock)
 		})

@@ -25,7 +25,7 @@ var deterministic = []string{
 	"kv/internal/portable", "kv/internal/geo", "kv/internal/hyperloglog", "kv/internal/rdb", "raft/scale", "raft/waits",
 	"kv/internal/table", "kv/internal/mix", "kv/internal/category", "kv/internal/longstring",
 	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/detour", "kv/internal/reach", "kv/internal/related", "kv/internal/rules",
-	"kv/internal/balance", "kv/internal/zones", "kv/internal/gate", "kv/internal/functions",
+	"kv/internal/balance", "kv/internal/zones", "kv/internal/gate", "kv/internal/functions", "kv/internal/waitable",
 	"kv/internal/coordinator", "kv/internal/space", "kv/backup", "kv/archive",
 	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report",
 }

@@ -188,6 +188,15 @@ func TestWaiterNeedsABlockingCommand(t *testing.T) {
 	}
 }
 
+func TestWaiterForALockNeedsSet(t *testing.T) {
+	for rules, want := range map[string]bool{"+set ~lock": true, "+@all -set ~lock": false, "+set %R~lock": false, "+set ~other": false} {
+		wait := &message.Wait{Step: message.Join, Keys: []string{"lock"}, Type: uint8(collection.None)}
+		if got := newBench(t, rules).send(replica, message.Request{Wait: wait}); got != want {
+			t.Errorf("with the rules %q, waiting is permitted: %v", rules, got)
+		}
+	}
+}
+
 func TestUsersHaveSeparateSessions(t *testing.T) {
 	idOf := func(user string) uint64 {
 		b := newBench(t, shopRules)

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
-	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/internal/waitable"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -182,7 +182,7 @@ func (c *Conn) releaseOps() {
 	clear(c.ops)
 }
 
-func neverBlocks(o kv.Op) bool { return o.Kind != kv.Do || !redis.Lookup(o.Args).Is(redis.Blocking) }
+func neverBlocks(o kv.Op) bool { return !waitable.CanWait(&o) }
 
 // scriptBytes returns by how much the user's rules lengthen a command.
 func scriptBytes(ops []kv.Op) (bytes int) {

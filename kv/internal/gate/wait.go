@@ -13,7 +13,7 @@ import (
 )
 
 // A waiter learns when a key gets an element, and holds up the waiters behind it. A user may therefore wait only where a blocking
-// command could take the element.
+// command could take the element, and for a lock only where SET could create the key.
 
 var selectCommand = &redis.Command{Name: "select", Flags: redis.Fast, Categories: category.Connection}
 
@@ -83,6 +83,8 @@ func (c *Conn) checkWait(w *message.Wait) *message.Response {
 // blockingCommands returns the commands that wait as w does at its key i.
 func blockingCommands(w *message.Wait, i int) []string {
 	switch collection.Type(w.Type) {
+	case collection.None: // it waits for a lock
+		return []string{"set"}
 	case collection.ListType:
 		return []string{"blpop", "brpop", "blmove", "brpoplpush", "blmpop"}
 	case collection.SortedSetType:

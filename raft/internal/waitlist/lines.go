@@ -16,17 +16,19 @@ import (
 // starts that waiter's [Turn]. A waiter is queued in the lines of all its keys until its turn starts, and in none
 // during its turn.
 type lines struct {
-	machine     Machine
-	halfApplied func() bool
-	scale       scale.Percent
-	byKey       map[lineKey]*line
-	conditional map[string][]*line // the lines in byKey that have a condition
-	nodes       *btree.FreeListG[*waiter]
-	stored      []string  // keys that may have gained elements since their lines were last served
-	locked      []*line   // lines that were not served because their keys are locked
-	open        bool      // the new leader's grace period is over, so turns may start
-	turns       []*Turn   // turns whose commands are not proposed yet; some may have ended
-	drained     []*waiter // new waiters that no longer wait for promised elements
+	machine      Machine
+	halfApplied  func() bool
+	scale        scale.Percent
+	byKey        map[lineKey]*line
+	lineCounts   map[string]int     // how many lines in byKey each key has
+	vacancyLines int                // how many lines in byKey await a vacancy
+	conditional  map[string][]*line // the lines in byKey that have a condition
+	nodes        *btree.FreeListG[*waiter]
+	stored       []string  // keys that may have gained elements since their lines were last served
+	locked       []*line   // lines that were not served because their keys are locked
+	open         bool      // the new leader's grace period is over, so turns may start
+	turns        []*Turn   // turns whose commands are not proposed yet; some may have ended
+	drained      []*waiter // new waiters that no longer wait for promised elements
 }
 
 type lineKey struct {
@@ -102,11 +104,11 @@ func comparePlaces(a, b *waiter) int {
 func newLines(m Machine, halfApplied func() bool, s scale.Percent) lines {
 	return lines{
 		machine: m, halfApplied: halfApplied, scale: s, conditional: map[string][]*line{},
-		byKey: map[lineKey]*line{}, nodes: btree.NewFreeListG[*waiter](btree.DefaultFreeListSize),
+		byKey: map[lineKey]*line{}, lineCounts: map[string]int{}, nodes: btree.NewFreeListG[*waiter](btree.DefaultFreeListSize),
 	}
 }
 
-// peek is [Machine.Peek], except that all keys look empty while an entry is half applied. Such a key's
+// peek is [Machine.Peek], except that no key has an element or a vacancy while an entry is half applied. Such a key's
 // lines are served when the entry is complete.
 func (ls *lines) peek(key string) (kind uint8, elements int) {
 	if !ls.halfApplied() {
@@ -125,10 +127,37 @@ func (ls *lines) storeAll() {
 	ls.stored = slices.Compact(ls.stored)
 }
 
-// join puts a new waiter into the lines of its keys.
-func (ls *lines) join(w *waiter, q *message.Wait) {
+func (ls *lines) addLine(k lineKey) *line {
 	const degree = 16
 	before := func(a, b *waiter) bool { return comparePlaces(a, b) < 0 }
+	l := &line{lineKey: k, standing: btree.NewWithFreeListG(degree, before, ls.nodes)}
+	ls.byKey[k] = l
+	ls.lineCounts[k.key]++
+	if l.awaitsVacancy() {
+		ls.vacancyLines++
+	}
+	if l.condition != "" {
+		ls.addConditional(l)
+	}
+	return l
+}
+
+func (ls *lines) removeLine(l *line) {
+	delete(ls.byKey, l.lineKey)
+	ls.lineCounts[l.key]--
+	if ls.lineCounts[l.key] == 0 {
+		delete(ls.lineCounts, l.key)
+	}
+	if l.awaitsVacancy() {
+		ls.vacancyLines--
+	}
+	if l.condition != "" {
+		ls.removeConditional(l)
+	}
+}
+
+// join puts a new waiter into the lines of its keys.
+func (ls *lines) join(w *waiter, q *message.Wait) {
 	for i, key := range q.Keys {
 		k := lineKey{key: key, kind: q.Type}
 		if i < len(q.Conditions) {
@@ -136,11 +165,7 @@ func (ls *lines) join(w *waiter, q *message.Wait) {
 		}
 		l := ls.byKey[k]
 		if l == nil {
-			l = &line{lineKey: k, standing: btree.NewWithFreeListG(degree, before, ls.nodes)}
-			ls.byKey[k] = l
-			if k.condition != "" {
-				ls.addConditional(l)
-			}
+			l = ls.addLine(k)
 		}
 		if _, repeated := l.standing.ReplaceOrInsert(w); !repeated {
 			l.members++
@@ -157,10 +182,7 @@ func (ls *lines) leave(w *waiter) {
 	for _, l := range left {
 		l.standing.Delete(w)
 		if l.members--; l.members == 0 {
-			delete(ls.byKey, l.lineKey)
-			if l.condition != "" {
-				ls.removeConditional(l)
-			}
+			ls.removeLine(l)
 		}
 	}
 	ls.serve(push, left...)
@@ -212,21 +234,28 @@ func (ls *lines) length(l *line) int {
 	if l.condition != "" {
 		return ls.available(l)
 	}
-	if kind, elements := ls.peek(l.key); kind == l.kind || kind == message.MovedKey {
+	switch kind, elements := ls.peek(l.key); {
+	case kind != l.kind && kind != message.MovedKey:
+		return 0
+	case kind == 0 && !ls.halfApplied():
+		return 1 // the vacancy
+	default:
 		return elements
 	}
-	return 0
 }
 
 // hasOtherType reports whether the key of a line holds a different type than the line waits for.
 func (ls *lines) hasOtherType(l *line) bool {
 	kind, _ := ls.peek(l.key)
-	return kind != 0 && kind != l.kind && l.condition == ""
+	return kind != 0 && kind != l.kind && l.condition == "" && !l.awaitsVacancy()
 }
 
 func (ls *lines) beginTurn(w *waiter, at *line, push *Hold) {
 	for _, l := range w.lines {
 		l.standing.Delete(w)
+	}
+	if at.awaitsVacancy() { // any command may remove an expired key, and no reply should wait for a stranger's lock
+		push = nil
 	}
 	w.turn = &Turn{waiter: w, line: at, push: push}
 	ls.turns = append(ls.turns, w.turn)

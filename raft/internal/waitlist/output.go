@@ -6,7 +6,7 @@ import "github.com/understudy-kv/understudy/raft/message"
 type Machine interface {
 	// Peek returns the type of a key's value, or zero if there is none, and its number of elements.
 	Peek(key string) (kind uint8, elements int)
-	// Observe makes the machine call f with each key that may have gained elements. A nil f stops these calls.
+	// Observe makes the machine call f with each key that may have gained elements or was removed. A nil f stops these calls.
 	Observe(f func(key string))
 	// Served reports whether the result of a waiter's command ends its wait.
 	Served(result []byte) bool

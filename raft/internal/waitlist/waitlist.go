@@ -6,7 +6,8 @@
 // element, the element is promised to the first waiter, whose turn then starts: the waiter is called with a Ready
 // response, and sends the command that takes the element.
 //
-// A waiter consumes the element that it is promised, unless a [Conditional] machine says otherwise.
+// A waiter consumes the element that it is promised, unless a [Conditional] machine says otherwise. A waiter for a lock
+// needs its key to be absent instead: see vacancy.go.
 package waitlist
 
 import (
@@ -113,7 +114,7 @@ func New(m Machine, halfApplied func() bool, term raft.Term, leadingSince time.D
 	m.Observe(func(key string) {
 		if key == message.AllKeys {
 			wl.storeAll()
-		} else if len(wl.byKey) > 0 {
+		} else if wl.lineCounts[key] > 0 {
 			wl.stored = append(wl.stored, key)
 		}
 	})
@@ -298,6 +299,7 @@ func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 		}
 		wl.sweepTurns()
 		wl.drop(func(r *registration) bool { return r.silence > maxSilentSweeps })
+		wl.sweepVacancies()
 	}
 	for _, t := range wl.takeDue() {
 		t.proposed = true
@@ -320,15 +322,18 @@ func (wl *List) BeforeStep(now time.Duration, ended []raft.ID) Output {
 	return wl.takeOutput()
 }
 
-// sweepTurns treats a user who holds up a line like a silent client.
+// sweepTurns treats the clients that hold up a line for too long like silent clients.
 func (wl *List) sweepTurns() {
 	for _, t := range wl.turns {
-		if !t.awaitsCommand() || !t.waiter.owner.byUser {
+		if !t.awaitsCommand() {
 			continue
 		}
 		t.unused++
-		if t.unused > maxUnusedSweeps {
-			t.waiter.owner.silence = maxSilentSweeps + 1
+		r := t.waiter.owner
+		userStalls := r.byUser && t.unused > maxUnusedSweeps
+		lockStalls := t.line.awaitsVacancy() && r.silence > maxSilentTurnSweeps
+		if userStalls || lockStalls {
+			r.silence = maxSilentSweeps + 1
 		}
 	}
 }
