@@ -15,7 +15,8 @@ import (
 const (
 	// MaxScriptBytes is the longest text of a script. Below [CorrectionLevel], the limit is 128 KiB.
 	MaxScriptBytes = lua.MaxTextBytes
-	// MaxScriptSteps is the budget of one run, including the commands that it calls.
+	// MaxScriptSteps is the budget of one run, including the commands that it calls. From [LimitsLevel] on, a script refills
+	// it by removing data, until it has used [redis.MaxLargeSteps].
 	MaxScriptSteps = 1 << 27
 	// maxAttachedBytes limits [Command.Scripts].
 	maxAttachedBytes = 16 << 20

@@ -163,7 +163,10 @@ func scriptEdition(level uint64) lua.Edition {
 	if level < FidelityLevel {
 		return lua.ThirdEdition
 	}
-	return lua.FourthEdition
+	if level < LimitsLevel {
+		return lua.FourthEdition
+	}
+	return lua.FifthEdition
 }
 
 // growthOfLoad returns about how many bytes a [LoadScript] of a text adds.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/internal/category"
+	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/kv/internal/removals"
 	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/kv/redis"
@@ -256,13 +257,23 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string, progress *scanProgres
 			(f.kind != nil && !redis.EqualFold(f.kind, TypeName(found.Value.Type()))) {
 			return true
 		}
-		if bytes += len(found.Key) + scriptKeyOverhead; bytes > maxScriptReplyBytes {
-			panic(scriptAbort{TooLarge, scriptCallTooLarge})
-		}
+		bytes += len(found.Key) + scriptKeyOverhead
+		s.requireRoomForKeys(bytes)
 		keys = append(keys, found.Key)
 		return true
 	})
 	return keys, next
+}
+
+// requireRoomForKeys ends a script that could not hold a list of keys with the given memory.
+func (s *Store) requireRoomForKeys(bytes int) {
+	switch {
+	case bytes <= maxScriptReplyBytes:
+	case s.level < LimitsLevel || bytes > 2*lua.MaxMemoryBytes:
+		panic(scriptAbort{TooLarge, scriptCallTooLarge})
+	case bytes > s.scriptMemory():
+		panic(s.abortOverAllowance(bytes / 2))
+	}
 }
 
 func (r *scriptRun) chargeMatch(pattern []byte, keyBytes int) {

@@ -33,6 +33,8 @@ type scriptRun struct {
 	wrote    bool
 	flags    lua.Flags
 	refusal  Code // the code that refuses commands which need more space, until the first write; or zero
+	reserve  int  // the steps of its command that it has yet to earn: see script_write.go
+	regrown  int  // by how many bytes the store exceeds its smallest size in this run
 
 	firstDenial  acl.Denial // see [Result.DeniedCall]
 	missingCount Audience   // see [Result.MissingCount]
@@ -72,12 +74,12 @@ func (s *Store) eval(o *Op) Result {
 	allowed := s.env.Allowance
 	s.limitScriptReply()
 	r.room.machine.MemoryLimit, r.room.machine.LongStrings = s.scriptMemory(), s.env.LongStrings
-	budget := min(steps, MaxScriptSteps)
-	s.env.Steps, s.env.Crowded, s.replies = budget, false, r.room.replies
+	r.reserve = max(steps-MaxScriptSteps, 0)
+	s.env.Steps, s.env.Crowded, s.replies = steps-r.reserve, false, r.room.replies
 	s.undoable = true
 	end := r.run(&out)
 	s.pace(0) // run mistakes a job's cancellation for a bug; this resumes the cancellation
-	used := budget - s.env.Steps
+	used := steps - r.reserve - s.env.Steps
 	if replyAllowed {
 		replyBytes += s.env.Allowance - allowed
 	}

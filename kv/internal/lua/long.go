@@ -40,12 +40,24 @@ func (m *Machine) raiseLimit(length int) {
 	m.threshold = max(m.threshold, m.maxMemory())
 }
 
+// arrayFactor is how much memory a script gets for each byte of an encoded array. Short elements take several times their length.
+const arrayFactor = 8
+
+// raiseLimitForArray lets a script hold and filter all elements of a long collection, as it must to remove what they name.
+func (m *Machine) raiseLimitForArray(encodedBytes int) {
+	m.arrayBytes = max(m.arrayBytes, arrayFactor*min(encodedBytes, MaxMemoryBytes/arrayFactor))
+	m.threshold = max(m.threshold, m.maxMemory())
+}
+
 // callHost runs a command, and converts its reply.
 func (m *Machine) callHost(args [][]byte) (result value, failed bool) {
 	if t := m.LongStrings; t != nil {
 		defer t.Truncate(t.Len()) // the table must not keep the script's garbage alive
 	}
 	encoded := m.host.Call(args, m.resp3)
+	if isArray := encoded[0] == '*' || encoded[0] == '~' || encoded[0] == '%'; isArray && m.edition >= FifthEdition {
+		m.raiseLimitForArray(len(encoded))
+	}
 	result, _ = m.readReply(encoded)
 	return result, encoded[0] == '-'
 }

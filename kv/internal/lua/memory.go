@@ -36,6 +36,8 @@ type account struct {
 	kept int
 	// longestBytes is the length of the longest string from the host: see long.go.
 	longestBytes int
+	// arrayBytes is the room that the longest array from the host has added to the limit: see long.go.
+	arrayBytes int
 
 	measurements uint32
 	blocks       int // the number of blocks created so far
@@ -108,7 +110,7 @@ func (m *Machine) reclaim(bytes int) {
 }
 
 // builtInLimit returns the memory limit of the run, unless [Machine.MemoryLimit] is lower.
-func (m *Machine) builtInLimit() int { return MaxMemoryBytes + m.longestBytes }
+func (m *Machine) builtInLimit() int { return MaxMemoryBytes + max(m.longestBytes, m.arrayBytes) }
 
 func (m *Machine) maxMemory() int { return min(m.builtInLimit(), cmp.Or(m.MemoryLimit, math.MaxInt)) }
 

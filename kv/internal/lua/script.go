@@ -39,6 +39,8 @@ const (
 	ThirdEdition
 	// FourthEdition has function libraries, and the global server as an alias of redis, as Valkey does.
 	FourthEdition
+	// FifthEdition raises the memory limit for a script that has received a long array.
+	FifthEdition
 )
 
 // MaxTextBytes returns the length of the longest script.
