@@ -2,9 +2,17 @@ package client_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
 	"testing"
+	"testing/iotest"
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv"
@@ -48,28 +56,17 @@ func TestUploadAndDownload(t *testing.T) {
 	}
 }
 
-// A meddler is a reader and writer that calls meddle between two pieces of an upload or a download.
+// A meddler is a writer that calls meddle between two pieces of a download.
 type meddler struct {
-	io.Reader
-	io.Writer
 	calls  int
 	meddle func()
 }
 
-func (m *meddler) Read(b []byte) (int, error) {
-	m.step()
-	return m.Reader.Read(b)
-}
-
 func (m *meddler) Write(b []byte) (int, error) {
-	m.step()
-	return m.Writer.Write(b)
-}
-
-func (m *meddler) step() {
 	if m.calls++; m.calls == 2 {
 		m.meddle()
 	}
+	return len(b), nil
 }
 
 func TestTransferOfChangedValue(t *testing.T) {
@@ -82,32 +79,108 @@ func TestTransferOfChangedValue(t *testing.T) {
 	put := func() { c.Put(ctx, "k", []byte("mine")) }
 	remove := func() { c.Delete(ctx, "k") }
 	for _, meddle := range []func(){put, remove} {
-		up := &meddler{Reader: bytes.NewReader(value), meddle: meddle}
-		if n, err := c.Upload(ctx, "k", up); !errors.Is(err, client.ErrChanged) || !errors.Is(err, client.ErrUnknown) || n != 4<<20 {
+		var meddling sync.WaitGroup
+		uploading, stop := context.WithCancel(ctx)
+		meddling.Go(func() {
+			for uploading.Err() == nil {
+				meddle()
+			}
+		})
+		var n int64
+		var err error
+		for err == nil {
+			n, err = c.Upload(ctx, "k", bytes.NewReader(value))
+		}
+		stop()
+		meddling.Wait()
+		if !errors.Is(err, client.ErrChanged) || !errors.Is(err, client.ErrUnknown) || (n != 4<<20 && n != 8<<20) {
 			t.Errorf("uploaded %d bytes: %v", n, err)
 		}
 		if _, err := c.Upload(ctx, "k", bytes.NewReader(value)); err != nil {
 			t.Fatal(err)
 		}
-		down := &meddler{Writer: io.Discard, meddle: meddle}
-		if _, _, err := c.Download(ctx, "k", down); !errors.Is(err, client.ErrChanged) || !errors.Is(err, client.ErrUnavailable) {
+		if _, _, err := c.Download(ctx, "k", &meddler{meddle: meddle}); !errors.Is(err, client.ErrChanged) || !errors.Is(err, client.ErrUnavailable) {
 			t.Errorf("downloaded: %v", err)
 		}
 	}
 }
 
 func TestTransferWithFailingStream(t *testing.T) {
-	c, _ := user(t, 1)
-	ctx := soon(t)
+	c, ctx := connect(), soon(t)
+	must(0, c.Put(ctx, "k", []byte("old")))
 	broken := errors.New("broken")
-	source := io.MultiReader(bytes.NewReader(long(5<<20)), failing{broken})
-	if n, err := c.Upload(ctx, "k", source); err != broken || n != 4<<20 {
-		t.Errorf("uploaded %d bytes: %v", n, err)
+	for _, failure := range []error{broken, io.ErrUnexpectedEOF, fmt.Errorf("read body: %w", io.EOF)} {
+		for _, size := range []int{0, 1000, 4 << 20, 9 << 20} {
+			source := io.MultiReader(bytes.NewReader(make([]byte, size)), failing{failure})
+			if n, err := c.Upload(ctx, "k", source); err != failure || n != 0 {
+				t.Errorf("%v after %d bytes: uploaded %d bytes: %v", failure, size, n, err)
+			}
+			if value, _, err := c.GetString(ctx, "k"); value != "old" {
+				t.Fatalf("%v after %d bytes: the value has %d bytes: %v", failure, size, len(value), err)
+			}
+		}
 	}
 	reader, writer := io.Pipe()
 	reader.CloseWithError(broken)
 	if _, _, err := c.Download(ctx, "k", writer); err != broken {
 		t.Errorf("downloaded: %v", err)
+	}
+}
+
+func TestUploadOfStream(t *testing.T) {
+	if testing.Short() {
+		t.Skip("short: transfers very long values")
+	}
+	c, _ := user(t, 1)
+	ctx, usable := soon(t), t.TempDir()
+	for _, directory := range []string{usable, filepath.Join(usable, "missing")} {
+		t.Setenv("TMPDIR", directory)
+		for _, size := range []int{0, 4 << 20, 8 << 20, 12<<20 + 1} {
+			want := long(size)
+			if n, err := c.Upload(ctx, "k", iotest.DataErrReader(bytes.NewReader(want))); n != int64(size) || err != nil {
+				t.Fatalf("uploaded %d bytes of %d: %v", n, size, err)
+			}
+			if got, _, err := c.Get(ctx, "k"); !bytes.Equal(got, want) {
+				t.Errorf("read %d bytes of %d: %v", len(got), size, err)
+			}
+		}
+	}
+	if left := must(os.ReadDir(usable)); len(left) > 0 {
+		t.Errorf("the uploads have left %v behind", left)
+	}
+}
+
+func TestUploadBeyondTheLimitChangesNothing(t *testing.T) {
+	c, ctx := connect(), soon(t)
+	file := must(os.Create(filepath.Join(t.TempDir(), "sparse")))
+	defer file.Close()
+	must(0, file.Truncate(kv.MaxLongBytes+1))
+	sources := []io.Reader{file}
+	if !testing.Short() {
+		sources = append(sources, endless{})
+	}
+	for _, source := range sources {
+		if n, err := c.Upload(ctx, "k", source); n != 0 || !errors.Is(err, client.ErrValueTooLarge) || must(c.Exists(ctx, "k")) {
+			t.Errorf("%T: uploaded %d bytes: %v", source, n, err)
+		}
+	}
+}
+
+type endless struct{}
+
+func (endless) Read(b []byte) (int, error) { return len(b), nil }
+
+func TestShortUploadAllocatesLittle(t *testing.T) {
+	const uploads = 50
+	c, ctx := connect(), soon(t)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range uploads {
+		must(c.Upload(ctx, "k", iotest.HalfReader(strings.NewReader("short"))))
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / uploads; each > 1<<20 { // the nodes are in this process too
+		t.Errorf("each upload has allocated %d bytes", each)
 	}
 }
 

@@ -2,7 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"io"
 
 	"github.com/understudy-kv/understudy/kv"
@@ -42,9 +42,12 @@ func (c *Client) download(ctx context.Context, key string, w io.Writer) (size in
 	return size, true, nil
 }
 
-// Upload stores everything that r yields, up to 512 MiB, as the value of a key and returns its size. It is not atomic:
-// other clients see a prefix of the value until Upload returns, and that prefix remains if it fails. If another client
-// writes the key meanwhile, the error wraps [ErrChanged].
+// Upload stores everything that r yields, up to 512 MiB, as the value of a key and returns its size. It reads r to its end
+// before it writes, so the key keeps its value if r fails or is too long. Beyond 4 MiB, the input waits in a temporary file,
+// or in memory if there is no room. Regular files and the readers of packages bytes and strings need no such copy.
+//
+// A value above 4 MiB is not written atomically: other clients see a prefix until Upload returns. If the writing fails, that
+// prefix remains, and size is its length. If another client writes the key meanwhile, the error wraps [ErrChanged].
 func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int64, err error) {
 	c, t := c.startTrace(ctx, "UPLOAD")
 	size, err = c.upload(ctx, key, r)
@@ -52,19 +55,23 @@ func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int6
 }
 
 func (c *Client) upload(ctx context.Context, key string, r io.Reader) (size int64, err error) {
+	var input spool
+	defer input.close()
 	op := kv.Op{Kind: kv.Put, Key: []byte(key)}
+	switch err := input.fill(ctx, r); {
+	case err != nil:
+		return 0, err
+	case ctx.Err() != nil:
+		return 0, &Error{Code: Unavailable, Op: op.Kind.String(), Key: key, Err: context.Cause(ctx)}
+	case input.size > kv.MaxLongBytes:
+		return 0, &Error{Code: Invalid, Op: op.Kind.String(), Key: key, Err: ErrValueTooLarge}
+	}
 	for {
 		// Each piece needs its own buffer, because a canceled call may still refer to the previous one.
-		piece := make([]byte, c.scale.Bytes(pieceBytes))
-		n, err := io.ReadFull(r, piece)
-		last := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
-		if err != nil && !last {
-			return size, err
+		op.Value = make([]byte, min(input.size-size, int64(c.scale.Bytes(pieceBytes))))
+		if _, err := io.ReadFull(input, op.Value); err != nil {
+			return size, fmt.Errorf("client: cannot read all %d bytes of the upload: %w", input.size, err)
 		}
-		if n == 0 && size > 0 {
-			return size, nil
-		}
-		op.Value = piece[:n]
 		result, err := c.one(ctx, op)
 		switch {
 		case err != nil && size > 0:
@@ -74,8 +81,8 @@ func (c *Client) upload(ctx context.Context, key string, r io.Reader) (size int6
 		case result.Code == kv.Mismatch:
 			return size, &Error{Code: Unknown, Op: op.Kind.String(), Key: key, Err: ErrChanged}
 		}
-		size += int64(n)
-		if last {
+		size += int64(len(op.Value))
+		if size == input.size {
 			return size, nil
 		}
 		op = kv.Op{Kind: kv.Append, Key: op.Key, Long: true, If: kv.IfVersion, Version: result.Version}

@@ -163,9 +163,9 @@ func newPut() *cobra.Command {
 		Long: `Set the value of a key. With --file, read the value from a file of up to 512 MiB, or from
 standard input if the file name is -.
 
-A value larger than 4 MiB is written in chunks, so the write is not atomic: other clients
-can see a partial value, and an interrupted upload leaves one behind. Large values need a
-longer --timeout.`,
+Standard input is read to its end before anything is written. A value larger than 4 MiB is
+written in chunks, so the write is not atomic: other clients can see a partial value, and
+an interrupted write leaves one behind. Large values need a longer --timeout.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if file != "" {
 				return cli.Exactly(1)(cmd, args)
