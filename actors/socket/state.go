@@ -39,6 +39,19 @@ func PeerClosed(c net.Conn) (closed bool) {
 	return closed
 }
 
+// IsSilent reports whether the peer's host has acknowledged nothing for at least d, and has left repeated probes or retransmissions
+// unanswered. A host whose program does not read is not silent. Only Linux reports silence.
+func IsSilent(c net.Conn, d time.Duration) (silent bool) {
+	control(plainConn(c), func(fd uintptr) { silent = isSilent(fd, d) })
+	return silent
+}
+
+// LimitProbeInterval limits the time between two probes of a full window, or two retransmissions, which otherwise grows to two
+// minutes. It takes effect from Linux 6.15.
+func LimitProbeInterval(c net.Conn, d time.Duration) {
+	control(plainConn(c), func(fd uintptr) { limitProbeInterval(fd, d) })
+}
+
 // Progress counts the bytes of a connection's outgoing stream, including the overhead of TLS.
 type Progress struct {
 	// Written bytes were accepted by the kernel, Sent bytes have left this host, and Acknowledged bytes have reached the peer's host.

@@ -1,8 +1,28 @@
 package socket
 
-import "golang.org/x/sys/unix"
+import (
+	"time"
+
+	"golang.org/x/sys/unix"
+)
 
 func peerClosed(fd uintptr) bool { return hasEvent(fd, unix.POLLRDHUP) }
+
+// isSilent requires several attempts, because the last one may still be on its way and an earlier one may have been lost.
+func isSilent(fd uintptr, d time.Duration) bool {
+	const attempts, answerMillis = 3, 1000
+	info := tcpInfo(fd)
+	ignoresProbes := info.Probes >= attempts // any acknowledgement resets this count
+	// A host without memory answers a retransmission without accepting it, which does not reset that count.
+	lastIsUnanswered := info.Last_data_sent >= answerMillis && info.Last_ack_recv > info.Last_data_sent
+	ignoresData := info.Retransmits >= attempts && lastIsUnanswered
+	return (ignoresProbes || ignoresData) && time.Duration(info.Last_ack_recv)*time.Millisecond >= d
+}
+
+func limitProbeInterval(fd uintptr, d time.Duration) {
+	const rtoMaxMillis = 44 // TCP_RTO_MAX_MS, which older kernels refuse
+	_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, rtoMaxMillis, int(d.Milliseconds()))
+}
 
 func cork(fd uintptr, corked bool) {
 	value := 0

@@ -155,6 +155,7 @@ var (
 	pushConnections = newDesc("push_connections", "Number of Redis connections of the kind subscriber, tracking or monitor.", "kind")
 	pushUnsent      = newDesc("push_unsent_bytes", "Bytes of messages, invalidations and monitor lines that wait for Redis clients.")
 	pushClosed      = newDesc("push_disconnects_total", "Number of Redis connections closed for being slow, or to prevent a gap in their pushes.", "reason")
+	disconnects     = newDesc("redis_disconnects_total", "Number of Redis connections closed because of a limit or a dead host.", "reason")
 	rounds          = newDesc("rounds_total", "Number of rounds of work across partitions that this node has committed as the coordinator.")
 	roundAttempts   = newDesc("round_attempts_total", "Number of times that the coordinator has sent the steps of a round.")
 	roundCalls      = newDesc("round_calls_total", "Number of calls that the coordinator has committed, or blocked and returned for a retry.", "outcome")
@@ -244,6 +245,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(pushClosed, redis.Pushes.ClosedSlow, "slow")
 	counter(pushClosed, redis.Pushes.ClosedGap, "gap")
 	counter(stalled, redis.ClosedStalled)
+	for _, d := range redis.Disconnects {
+		counter(disconnects, d.Count, d.Reason)
+	}
 	counter(refused, redis.Rejected, "redis")
 	counter(refused, peers.Refused, "node")
 	counter(dropped, peers.Dropped, "queue")

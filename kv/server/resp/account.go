@@ -95,7 +95,7 @@ func (a *account) take(u use, bytes int64) bool {
 		a.pendingSince = a.server.uptime()
 	}
 	a.pool.charge(a, u, bytes)
-	a.server.watchMemory()
+	a.server.watchClients()
 	return true
 }
 
@@ -121,7 +121,7 @@ func (a *account) claim(d demand, wake func()) *claim {
 		c.rank = a.pendingSince + a.pace.handicap()
 	}
 	p.join(c)
-	a.server.watchMemory()
+	a.server.watchClients()
 	return c
 }
 

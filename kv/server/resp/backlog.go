@@ -237,8 +237,9 @@ func (w *replyWriter) reserveUnread(bytes, reserved int64) bool {
 func (w *replyWriter) tryUnread(bytes, reserved int64, needed bool) (ok bool) {
 	c, a, p := &w.server.config, w.account, w.account.pool
 	own, all := w.countUnread(bytes)
+	exceedsOwnLimit := own > bytes && own > int64(c.MaxUnreadBytes)
 	switch {
-	case (own > bytes && own > int64(c.MaxUnreadBytes)) || (all > bytes && all > int64(c.MaxTotalUnreadBytes)):
+	case exceedsOwnLimit || (all > bytes && all > int64(c.MaxTotalUnreadBytes)):
 	case bytes == reserved:
 		ok = true
 	case !needed:
@@ -250,6 +251,9 @@ func (w *replyWriter) tryUnread(bytes, reserved int64, needed bool) (ok bool) {
 	}
 	if !ok {
 		w.countUnread(-bytes)
+	}
+	if !ok && needed && !exceedsOwnLimit {
+		a.pace.lacksMemory.Store(true)
 	}
 	return ok
 }
@@ -272,6 +276,9 @@ func (w *replyWriter) releaseUnread(bytes int64) {
 
 // signal wakes a goroutine that waits for room in the backlog.
 func (b *backlog) signal() {
+	if !b.active.Load() {
+		return
+	}
 	select {
 	case b.space <- struct{}{}:
 	default: // a signal is already pending
@@ -281,8 +288,7 @@ func (b *backlog) signal() {
 // overflow ends a connection whose backlog has reached its limit, with an error after the buffered replies. The client
 // reads the error only after it has written all its commands, so the remaining commands are read and discarded.
 func (w *replyWriter) overflow() {
-	w.server.config.Log.Warn("closing a Redis connection: the client keeps sending commands without reading the replies",
-		"client", w.socket.RemoteAddr(), "bytes", w.backlog.size())
+	w.server.noteClose(unreadReplies, w.socket, "bytes", w.backlog.size())
 	var e reply.Writer
 	e.Error("ERR closing the connection because too many replies are unread: this command and later ones may or may not have taken effect. " +
 		"Read replies while sending a long pipeline, or raise --memory-budget")
@@ -302,24 +308,18 @@ func (w *replyWriter) overflow() {
 	}
 	dropped := make([]byte, discardBytes)
 	for {
-		now := time.Now()
-		_ = w.socket.SetReadDeadline(now.Add(w.server.config.WriteTimeout))
+		_ = w.socket.SetReadDeadline(time.Now().Add(w.server.config.WriteTimeout))
 		if _, err := w.socket.Read(dropped); err != nil {
+			w.shuttingDown.Store(true) // from now on, the client has to read
 			return
 		}
-		w.noteInput(0, now)
 	}
 }
 
-// noteInput gives a client that has sent some bytes more room and more time for its unread replies.
-func (w *replyWriter) noteInput(bytes int, now time.Time) {
-	if !w.backlog.active.Load() {
-		return
-	}
-	w.backlog.credit.Add(int64(bytes))
-	w.extendedAt.Store(now.UnixNano())
-	if !w.repeatsWrites() {
-		_ = w.socket.SetWriteDeadline(now.Add(w.server.config.WriteTimeout))
+// noteInput gives a client that has sent some bytes more room for its unread replies.
+func (w *replyWriter) noteInput(bytes int, _ time.Time) {
+	if w.backlog.active.Load() {
+		w.backlog.credit.Add(int64(bytes))
 	}
 }
 

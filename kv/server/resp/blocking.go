@@ -3,12 +3,12 @@ package resp
 import (
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -157,27 +157,29 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 	if err := c.socket.SetReadDeadline(time.Time{}); err != nil {
 		return err
 	}
-	for !b.isAnswered() {
+	for receivedAt := time.Now(); !b.isAnswered(); {
 		b.followed.Store(c.parser.UnparsedBytes() > 0)
 		if c.replies.shuttingDown.Load() || !c.isOpen() {
 			return net.ErrClosed
 		}
-		if c.parser.UnparsedBytes() < ownBytes && c.mayReceiveMore() {
-			_, err := c.read()
-			if c.wasInterruptedByDrain(err) {
-				err = c.socket.SetReadDeadline(time.Time{})
-			}
-			if err != nil && !b.isAnswered() {
-				return err
-			}
-			continue
+		var n int
+		var err error
+		switch {
+		case c.parser.UnparsedBytes() < ownBytes && c.mayReceiveMore():
+			n, err = c.read()
+		case c.growUnparsed(c.replies.trySpareUnread):
+			n, err = c.receiveUnparsed()
+		default:
+			err = c.awaitAnswerUnread(b, receivedAt)
 		}
-		// Nothing more is read from the socket, so without a timeout a disconnected client would stay blocked forever.
-		select {
-		case <-b.answered:
-		case <-c.queue.abandoned:
-		case <-time.After(c.server.config.WriteTimeout):
-			return os.ErrDeadlineExceeded
+		if n > 0 {
+			receivedAt = time.Now()
+		}
+		if c.wasInterruptedByDrain(err) {
+			err = c.socket.SetReadDeadline(time.Time{})
+		}
+		if err != nil && !b.isAnswered() {
+			return err
 		}
 	}
 	if unblockReason(b.reason.Load()) == asClosed {
@@ -186,6 +188,26 @@ func (c *conn) receiveBlocked(b *blockedCall) error {
 	c.account.forget(b.keptBytes)
 	c.skipRepeats(b)
 	c.blocked.Store(nil)
+	return nil
+}
+
+// awaitAnswerUnread waits briefly for the answer to a blocking command, while there is no memory for more input. The end of the
+// stream may be stuck behind unread input, so nothing shows whether such a client has left. It is closed before long, because it
+// would otherwise stay blocked forever, and take an element.
+func (c *conn) awaitAnswerUnread(b *blockedCall, receivedAt time.Time) error {
+	s := c.server
+	if socket.PeerClosed(c.socket) {
+		return net.ErrClosed
+	}
+	if unread := time.Since(receivedAt); unread > s.config.WriteTimeout && socket.MayHaveInput(c.socket) {
+		c.disconnect(blockedInput)
+		return net.ErrClosed
+	}
+	select {
+	case <-b.answered:
+	case <-c.queue.abandoned:
+	case <-time.After(s.sampleInterval()):
+	}
 	return nil
 }
 

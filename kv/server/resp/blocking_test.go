@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"io"
 	"net"
 	"strings"
 	"testing"
@@ -70,10 +69,13 @@ func TestBlockedConnection(t *testing.T) {
 		other.DoInline("RPUSH q job")
 		waiter.ExpectRest(popped + strings.Repeat("+PONG\r\n", ownBytes/4) + "+OK\r\n")
 	})
-	t.Run("sends much and is given up", func(t *testing.T) {
-		s, waiter, _ := startBlocked(t, Config{WriteTimeout: 20 * time.Millisecond}, "BLPOP q 0")
-		_, _ = io.WriteString(waiter, beyondBuffer+beyondBuffer) // it may be closed before the end
+	t.Run("sends more than the sockets hold and hangs up", func(t *testing.T) {
+		s, waiter, other := startBlocked(t, Config{}, "BLPOP q 0")
+		waiter.SendRaw(strings.Repeat(beyondBuffer, 100))
+		waiter.Close()
 		untilBlocked(t, s, 0)
+		other.Expect("RPUSH q job", ":1\r\n")
+		other.Expect("LLEN q", ":1\r\n")
 	})
 	t.Run("shutdown", func(t *testing.T) {
 		s, waiter, _ := startBlocked(t, Config{}, "BLPOP q 0\r\nPING")

@@ -43,11 +43,14 @@ func (s *Server) closeIdleClients() {
 		recent := map[*conn]time.Time{}
 		for _, c := range s.findClients(func(c *conn) bool { return c.port != sentinelPort }) {
 			switch {
+			case c.replies.isBlockedFor(max(timeout, s.config.WriteTimeout)) && !c.listens():
+				c.disconnect(idleTooLong)
 			case c.waitsForServer():
 				recent[c] = now
 			case now.Sub(busyAt[c]) <= timeout+interval:
 				recent[c] = busyAt[c]
-			case now.Sub(time.Unix(0, c.lastActive.Load())) > timeout:
+			case now.Sub(time.Unix(0, c.lastActive.Load())) > timeout && !c.replies.shuttingDown.Load():
+				s.noteClose(idleTooLong, c.socket)
 				c.shutdown()
 			}
 		}
@@ -57,5 +60,10 @@ func (s *Server) closeIdleClients() {
 
 // waitsForServer reports whether the client expects replies or messages. Any goroutine may call it.
 func (c *conn) waitsForServer() bool {
-	return !c.isReceiving.Load() || !c.queue.empty() || c.subscriptions.counts() != [3]int{} || c.monitoring.Load()
+	return !c.isReceiving.Load() || !c.queue.empty() || c.listens()
+}
+
+// listens reports whether the client is blocked, has subscribed or monitors. Any goroutine may call it.
+func (c *conn) listens() bool {
+	return c.parkedCall() != nil || c.subscriptions.counts() != [3]int{} || c.monitoring.Load()
 }

@@ -188,8 +188,11 @@ func (w *replyWriter) collectAcknowledged() (waiting bool) {
 
 // poll is collectAcknowledged for the goroutine that confirms receipts. It reports whether it has to be called again.
 func (w *replyWriter) poll() bool {
-	w.collectAcknowledged()
 	u := &w.unacknowledged
+	if u.skipsPoll(w.server.uptime()) {
+		return true
+	}
+	w.collectAcknowledged()
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	w.reviewLate()

@@ -59,6 +59,14 @@ func (w *replyWriter) reviewLate() {
 	}
 }
 
+// skipsPoll reports whether the connection has stalled and was reviewed recently. Thousands of workers may pause for any time, and
+// their elements return anyway.
+func (u *unacknowledged) skipsPoll(now time.Duration) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.stalledAt > u.movedAt && now-u.reviewedAt < renewalInterval && !u.hasEnded
+}
+
 // noteReadError notices a reset. If the client has closed the connection before a reply arrived, its host sends a reset too,
 // but reads then return the end of the stream.
 func (w *replyWriter) noteReadError(err error) {

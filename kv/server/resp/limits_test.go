@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"io"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -107,32 +106,6 @@ func mustRestore(t *testing.T, s *Server) {
 	if kept, unread, results := m.pool.keptBytes.Load(), m.unreadBytes.Load(), m.resultBytes.Load(); kept != 0 || unread != 0 || results != 0 {
 		t.Errorf("%d bytes are kept, %d unread and %d in results", kept, unread, results)
 	}
-}
-
-// begin sends all of a command but its last byte.
-func begin(t *testing.T, address, command string) *servertest.Conn {
-	t.Helper()
-	c := servertest.Dial(t, address)
-	c.SendRaw(command[:len(command)-1])
-	return c
-}
-
-// A connection that has reserved memory for a command and does not send the rest is closed.
-func TestStalledClientWithAReservationIsDisconnected(t *testing.T) {
-	config := narrow(newFake())
-	config.WriteTimeout = 20 * time.Millisecond
-	s, address := start(t, config)
-	idle := begin(t, address, "*1\r\n$4\r\nPING\r\n") // too short to reserve memory
-	lazy := begin(t, address, setHalf("a"))
-	if _, err := lazy.Read(make([]byte, 1)); err != io.EOF && !strings.Contains(err.Error(), "reset") {
-		t.Errorf("the lazy one reads %v", err)
-	}
-	idle.SendRaw("\n")
-	if got := idle.ReceiveRaw(); got != "+PONG\r\n" {
-		t.Errorf("the idle one reads %q", got)
-	}
-	idle.Close()
-	mustRestore(t, s)
 }
 
 func TestSemaphoreServesWaitersInOrder(t *testing.T) {

@@ -50,7 +50,7 @@ func TestASlowMonitorIsClosed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: formats more than 32 MiB of commands")
 	}
-	s, address := start(t, Config{MaxTotalUnreadBytes: 1 << 20, MemoryTimeout: time.Millisecond, WriteTimeout: time.Hour})
+	s, address := start(t, Config{MaxTotalUnreadBytes: 1 << 20, MemoryTimeout: time.Millisecond})
 	monitor, c := resp3(t, address, "MONITOR"), resp3(t, address)
 	command := fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$65536\r\n%s", make([]byte, 65536)) // shown as 256 KiB
 	for i := 0; s.Stats().Pushes.ClosedSlow == 0; i++ {

@@ -57,7 +57,7 @@ func (s *Server) chargePush(size int, payload *sharedPayload, count int32) {
 	}
 	s.memory.pool.pushBytes.Add(int64(size) * int64(count))
 	if count > 0 {
-		s.watchMemory()
+		s.watchClients()
 	} else {
 		s.memory.pool.reconsider()
 	}
@@ -199,11 +199,7 @@ func (c *conn) push(p push) bool {
 		q.closed = true
 		q.mu.Unlock()
 		s.slowClients.Add(1)
-		go func() { // logging, and closing a socket with TLS, can block
-			s.config.Log.Warn("closing a Redis connection: the client does not read its messages fast enough",
-				"client", c.socket.RemoteAddr(), "bytes", behind)
-			c.abort()
-		}()
+		c.disconnect(unreadMessages, "bytes", behind)
 		return false
 	}
 	p.after = q.numbered.Load()
@@ -238,17 +234,21 @@ func (c *conn) isTooFarBehind(size int) bool {
 	case q.strained.IsZero():
 		q.strained = time.Now()
 	}
+	if !c.account.isSlow() {
+		c.account.pace.lacksMemory.Store(true)
+	}
 	return time.Since(q.strained) > s.config.MemoryTimeout
 }
 
 // isToBlameForOverdraft reports whether a client that is behind by some bytes has to go, because pushes cannot wait for memory.
-// Clients that do not read go first. Those that merely have much to read go only if that does not help.
+// Slow clients go first, and then other clients that do not read. Those that merely have much to read go only if that does not help.
 func (c *conn) isToBlameForOverdraft(behind int) bool {
 	s := c.server
 	if behind <= s.ownBytes() || s.memory.pool.pushBytes.Load() < s.memory.pool.size/10 {
 		return false
 	}
-	return c.replies.isBlockedFor(stuckTime) || s.memory.pool.isExhausted()
+	slowClientsSuffice := !c.account.isSlow() && s.memory.watch.slowBytes.Load() >= -s.memory.pool.free()
+	return (c.replies.isBlockedFor(stuckTime) && !slowClientsSuffice) || s.memory.pool.isExhausted()
 }
 
 // unsentBytes returns the size of the pushes that wait or are being written.
@@ -362,6 +362,6 @@ type PushStats struct {
 func (s *Server) pushStats() PushStats {
 	return PushStats{
 		Subscribers: int(s.subscribers.Load()), Tracking: int(s.trackers.Load()), Monitors: len(s.monitors.all()),
-		UnsentBytes: int(s.memory.pool.pushBytes.Load()), ClosedSlow: s.slowClients.Load(), ClosedGap: s.lostClients.Load(),
+		UnsentBytes: int(s.memory.pool.pushBytes.Load()), ClosedSlow: s.closes[unreadMessages].Load(), ClosedGap: s.lostClients.Load(),
 	}
 }

@@ -29,6 +29,7 @@ type replyWriter struct {
 	costs        *costs
 	session      *router.Session // the connection's session, or nil
 	shuttingDown atomic.Bool     // the connection ends after the commands received so far
+	disconnected atomic.Bool     // see [conn.disconnect]
 	drain        drainState
 	running      sync.WaitGroup
 
@@ -53,9 +54,8 @@ type replyWriter struct {
 
 	unsentLimit, uncheckedBytes atomic.Int64 // see sockets.go
 
-	// These are in nanoseconds of Unix time.
-	blockedAt  atomic.Int64 // when the socket last accepted a part of the current write, or zero between writes
-	extendedAt atomic.Int64 // see noteInput
+	// blockedAt is when the socket last accepted a part of the current write, in nanoseconds of Unix time, or zero between writes.
+	blockedAt atomic.Int64
 }
 
 // An output is a batch of replies that are written together.
@@ -96,7 +96,7 @@ type sendResult int
 const (
 	sent       sendResult = iota // sent, or kept in the backlog
 	handedOver                   // sent, but another goroutine encodes now: the caller sends the backlog
-	failed                       // the client is gone, or is not reading
+	failed                       // the connection is closed
 	overflowed                   // not sent: the connection ends without the caller
 )
 
@@ -322,7 +322,7 @@ func (w *replyWriter) release(out output) {
 	w.account.releaseAll(&out.memory)
 }
 
-// write reports false if the client does not accept the bytes.
+// write waits for the client as long as necessary. It reports false if the connection is closed.
 func (w *replyWriter) write(b []byte) bool {
 	w.server.sent.Add(uint64(len(b)))
 	rest := socket.TryWrite(w.socket, b)
@@ -335,9 +335,9 @@ func (w *replyWriter) write(b []byte) bool {
 	return false
 }
 
-// writeRest waits until the socket has accepted b.
+// writeRest waits until the socket has accepted b, or the connection is closed.
 func (w *replyWriter) writeRest(b []byte) bool {
-	const piece = 256 << 10 // each piece has a deadline of its own
+	const piece = 256 << 10 // with TLS, only the end of a write shows progress
 	defer w.blockedAt.Store(0)
 	for part := range slices.Chunk(b, piece) {
 		if !w.writePiece(part) {
@@ -347,34 +347,35 @@ func (w *replyWriter) writeRest(b []byte) bool {
 	return true
 }
 
-// writeDeadline returns when a write that began at a moment fails.
-func (w *replyWriter) writeDeadline(began time.Time) time.Time {
-	return time.Unix(0, max(began.UnixNano(), w.extendedAt.Load())).Add(w.server.config.WriteTimeout)
-}
-
 // writePiece waits until the socket has accepted b. The kernel wakes a writer only when much of its buffer is free. So the
-// write is repeated now and then, where that is possible, to notice a client that reads slowly.
+// write is repeated now and then, where that is possible, to notice a client that reads slowly. The repeats become rarer during a
+// pause, because thousands of clients may have paused.
 func (w *replyWriter) writePiece(b []byte) bool {
-	began := time.Now()
-	w.blockedAt.Store(began.UnixNano())
-	for now := began; ; {
-		patience := w.writeDeadline(began).Sub(now)
+	const mostPatience = 5 * time.Second
+	for movedAt := w.noteBlocked(); ; {
 		if w.repeatsWrites() {
-			patience = min(patience, 2*w.server.sampleInterval())
-		}
-		if patience <= 0 || w.socket.SetWriteDeadline(now.Add(patience)) != nil {
-			return false
+			patience := max(2*w.server.sampleInterval(), min(time.Since(movedAt)/4, mostPatience))
+			_ = w.socket.SetWriteDeadline(time.Now().Add(patience)) // if it fails, so does the write
 		}
 		n, err := w.socket.Write(b)
-		b, now = b[n:], time.Now()
+		b = b[n:]
 		if n > 0 {
-			w.blockedAt.Store(now.UnixNano())
+			movedAt = time.Now()
+			w.blockedAt.Store(movedAt.UnixNano())
 			w.account.pace.movedBytes.Add(int64(n))
 		}
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !w.repeatsWrites() {
 			return err == nil
 		}
 	}
+}
+
+// noteBlocked records that a write begins to wait for the client, and returns the time.
+func (w *replyWriter) noteBlocked() time.Time {
+	now := time.Now()
+	w.blockedAt.Store(now.UnixNano())
+	w.server.watchClients()
+	return now
 }
 
 // isBlockedFor reports whether the socket has accepted nothing of the current write for some time.

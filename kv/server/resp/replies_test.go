@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -284,11 +285,13 @@ func TestLongValuesInAPipeline(t *testing.T) {
 
 func TestUnreadLongValueReleasesItsMemory(t *testing.T) {
 	f := newFake()
-	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
-	grow(t.Context(), t, goRedis(t, patient, 2), "long", longValue(20<<20))
-	s, address := start(t, Config{Store: f, WriteTimeout: 50 * time.Millisecond})
+	_, other := start(t, Config{Store: f})
+	grow(t.Context(), t, goRedis(t, other, 2), "long", longValue(20<<20))
+	s, address := start(t, Config{Store: f})
 	socket := servertest.Dial(t, address)
 	socket.SendRaw("GET long\r\n")
+	socket.ReceiveLine()
+	socket.Close()
 	if !untilClosed(s) {
 		t.Fatal("the connection stays")
 	}
@@ -307,19 +310,20 @@ func TestLongRepliesArriveComplete(t *testing.T) {
 	}
 }
 
-func TestClientThatReadsNoRepliesIsDisconnected(t *testing.T) {
+func TestClientThatReadsNoRepliesIsHeldBack(t *testing.T) {
 	f := newFake()
-	_, patient := start(t, Config{Store: f}) // the short timeout would also apply to sending the value
-	servertest.Exchange(t, patient, servertest.Encode("SET", "k", strings.Repeat("v", 1000000)))
-	s, address := start(t, Config{Store: f, WriteTimeout: 50 * time.Millisecond, MaxInFlight: 64})
+	s, address := start(t, Config{Store: f, MaxInFlight: 64, MemoryBudget: 512 << 20})
+	servertest.Exchange(t, address, servertest.Encode("SET", "k", strings.Repeat("v", 1000000)))
 	socket := servertest.Dial(t, address)
 	for range 1000 {
 		if _, err := io.WriteString(socket, "GET k\r\n"); err != nil {
 			break
 		}
 	}
-	if !untilClosed(s) {
-		t.Error("it is still connected")
+	if !eventually(func() bool {
+		return slices.ContainsFunc(s.allClients(), func(c *conn) bool { return c.replies.backlog.full.Load() })
+	}) {
+		t.Error("the server still takes replies")
 	}
 	if calls := f.opsSoFar(); calls > 500 {
 		t.Errorf("%d commands were run for a client that takes no replies", calls)

@@ -132,7 +132,8 @@ type Config struct {
 	IdleTimeout time.Duration
 	// Simulated keeps measurements of the real process out of the commands that the server submits.
 	Simulated bool
-	// WriteTimeout closes a connection that does not read 256 KiB of replies within this time: 30 seconds by default.
+	// WriteTimeout is how long the server waits for a client whose host does not respond, or for a client that does not read the
+	// last replies of a connection that has to end: 30 seconds by default. A client that is merely slow has no timeout.
 	WriteTimeout time.Duration
 
 	// Scale reduces the sizes of buffers and batches, MaxInFlight and MaxInFlightBytes. It is for simulations.
@@ -221,20 +222,20 @@ type Server struct {
 
 	lastID atomic.Uint64 // the last connection ID
 
-	pause         atomic.Pointer[clientPause] // or nil
-	outOfService  atomic.Bool                 // see [router.Service]
-	disturbances  disturbances
-	resigned      atomic.Bool // see [Server.Resign]
-	isolated      atomic.Bool // cut off or out of service
-	sendingBackup atomic.Bool
-	blocked       atomic.Int64 // connections that wait for an element
-	accepted      counter
-	rejected      counter
-	commands      counter
-	received      counter // bytes
-	sent          counter // bytes
-	hits          counter // reads of keys that were present
-	misses        counter // reads of absent keys
+	pause        atomic.Pointer[clientPause] // or nil
+	outOfService atomic.Bool                 // see [router.Service]
+	disturbances disturbances
+	resigned     atomic.Bool          // see [Server.Resign]
+	isolated     atomic.Bool          // cut off or out of service
+	backupClient atomic.Pointer[conn] // the connection that receives a backup, or nil
+	blocked      atomic.Int64         // connections that wait for an element
+	accepted     counter
+	rejected     counter
+	commands     counter
+	received     counter // bytes
+	sent         counter // bytes
+	hits         counter // reads of keys that were present
+	misses       counter // reads of absent keys
 
 	sentinelCounters sentinelCounters
 
@@ -249,8 +250,8 @@ type Server struct {
 	slowClients counter      // closed because they did not read their pushes
 	lostClients counter      // closed because they may have missed a message
 
-	stalledClients counter                       // closed because others needed their memory
-	lastPayload    atomic.Pointer[sharedPayload] // of the latest long message
+	closes      [closeReasonCount]closeCounter
+	lastPayload atomic.Pointer[sharedPayload] // of the latest long message
 
 	mu              sync.Mutex
 	listeners       []*listener
@@ -461,7 +462,9 @@ type Stats struct {
 	MemoryBytes int64
 	// ClosedStalled counts the connections that were closed because their clients were slow while others needed their memory.
 	ClosedStalled uint64
-	Pushes        PushStats
+	// Disconnects counts the connections that were closed because of a limit, by reason. It includes ClosedStalled.
+	Disconnects [closeReasonCount]DisconnectCount
+	Pushes      PushStats
 	// OutOfService is [Server.OutOfService].
 	OutOfService bool
 }
@@ -483,7 +486,8 @@ func (s *Server) Stats() Stats {
 		MemoryBytes: held + s.memory.pool.keptBytes.Load() + int64(s.scripts.size()+s.slowLog.size()),
 		Pushes:      s.pushStats(),
 
-		ClosedStalled: s.stalledClients.Load(),
+		ClosedStalled: s.closes[memoryNeeded].Load(),
+		Disconnects:   s.disconnectCounts(),
 		OutOfService:  s.OutOfService(),
 	}
 }

@@ -250,6 +250,9 @@ func configResetStat(r *request) {
 		&s.slowClients} {
 		c.atReset.Store(c.Load())
 	}
+	for reason := range closeReasonCount {
+		s.closes[reason].atReset.Store(s.closes[reason].Load())
+	}
 	s.stats.reset(s.expiredKeys())
 	s.settings.evictedAtReset.Store(s.evictedKeys())
 	r.out.OK()

@@ -13,8 +13,8 @@ import (
 // fastBytes nor returned as much memory as it still holds. Time in which the connection waits for the node or for the cluster
 // does not count.
 //
-// While anybody holds memory, one timer samples what each connection waits for. That costs a command nothing, and a pause of the
-// process counts as a single sample. Slow clients are closed only while the pool is short of memory.
+// While anybody holds memory or a write is blocked, one timer samples what each connection waits for. That costs a command nothing,
+// and a pause of the process counts as a single sample. Slow clients are closed only while other clients lack memory.
 
 // fastBytes is how much a client must send or read within [Config.MemoryTimeout] to count as fast, whatever it holds.
 const fastBytes = 8 << 20
@@ -24,10 +24,13 @@ type pace struct {
 	movedBytes    atomic.Int64 // received and sent
 	returnedBytes atomic.Int64 // to the pool
 	waited        atomic.Int64 // for the client since the marks were set, as a time.Duration
+	// lacksMemory says that, since the last sample, the connection has needed memory for which it cannot wait with a claim. Unless
+	// slow clients make room, it is closed within [Config.MemoryTimeout].
+	lacksMemory atomic.Bool
 
 	// These belong to the timer.
 	movedMark, returnedMark int64
-	closed                  bool
+	samples                 int // see [conn.closeIfDead]
 }
 
 // noteReturn is called when the connection has returned some bytes, and still holds others.
@@ -49,9 +52,11 @@ func (a *account) isSlow() bool {
 
 // A memoryWatch is the state of the timer.
 type memoryWatch struct {
-	running  atomic.Bool
-	grants   uint64        // see [pool.grantCount]
-	servedAt time.Duration // the server's uptime when that count last changed
+	running   atomic.Bool
+	wanted    atomic.Bool   // watchClients was called since the last sample began
+	slowBytes atomic.Int64  // what slow clients held in that sample
+	grants    uint64        // see [pool.grantCount]
+	servedAt  time.Duration // the server's uptime when that count last changed
 }
 
 // sampleInterval returns the period of the timer.
@@ -59,42 +64,71 @@ func (s *Server) sampleInterval() time.Duration {
 	return max(s.config.MemoryTimeout/8, time.Millisecond)
 }
 
-// watchMemory starts the timer unless it is running. It does not block.
-func (s *Server) watchMemory() {
-	if running := &s.memory.watch.running; !running.Load() && !running.Swap(true) {
-		time.AfterFunc(s.sampleInterval(), s.checkMemory)
+// watchClients makes the timer take another sample. It does not block.
+func (s *Server) watchClients() {
+	w := &s.memory.watch
+	if !w.wanted.Load() {
+		w.wanted.Store(true)
+	}
+	if !w.running.Load() && !w.running.Swap(true) {
+		time.AfterFunc(s.sampleInterval(), s.checkClients)
 	}
 }
 
-// A holder is a connection with the lacking memory that closing it would return.
+// A holder is a slow connection with the lacking memory that closing it would return.
 type holder struct {
-	conn  *conn
-	bytes int64
+	conn         *conn
+	bytes        int64
+	pendingBytes int64 // a part of bytes
 }
 
-// checkMemory samples all connections, and ends a shortage as far as slow clients cause it.
-func (s *Server) checkMemory() {
-	p := &s.memory.pool
+func heldBy(holders []holder) (bytes int64) {
+	for _, h := range holders {
+		bytes += h.bytes
+	}
+	return bytes
+}
+
+// checkClients samples all connections, ends a shortage as far as slow clients cause it, and closes the connections of dead clients.
+func (s *Server) checkClients() {
+	p, w := &s.memory.pool, &s.memory.watch
+	w.wanted.Store(false)
 	shortage := p.shortage()
 	lacksOnlyPending := shortage <= p.free()
 	var slow []holder
+	anyLacks, anyBlocked := false, false
 	for _, c := range s.allClients() {
-		held := c.samplePace()
-		if lacksOnlyPending {
-			held[final] = 0
+		held, lacks := c.samplePace(), c.account.pace.lacksMemory.Swap(false)
+		isSlow, isBlocked := c.account.isSlow(), c.replies.blockedAt.Load() != 0
+		if isSlow || isBlocked {
+			c.closeIfDead()
 		}
-		if held.sum() > 0 && c.account.isSlow() && !c.account.pace.closed {
-			slow = append(slow, holder{c, held.sum()})
+		isSpared := lacks && shortage == 0 // it is not closed for its own sake
+		if held.sum() > 0 && isSlow && !isSpared && !c.replies.disconnected.Load() {
+			slow = append(slow, holder{c, held.sum(), held[pending]})
 		}
+		anyLacks, anyBlocked = anyLacks || lacks, anyBlocked || isBlocked
 	}
-	if shortage > 0 {
+	w.slowBytes.Store(heldBy(slow))
+	if shortage > 0 || anyLacks {
+		if lacksOnlyPending && !anyLacks {
+			slow = pendingHolders(slow)
+		}
 		s.closeSlow(slow, max(shortage, p.size/8))
 		s.refuseStuckClaims()
 	}
-	s.memory.watch.running.Store(false)
-	if p.heldBytes() > 0 || p.waiters.Load() > 0 {
-		s.watchMemory()
+	w.running.Store(false)
+	if anyBlocked || w.wanted.Load() || p.heldBytes() > 0 || p.waiters.Load() > 0 {
+		s.watchClients()
 	}
+}
+
+// pendingHolders reduces holders to their pending memory.
+func pendingHolders(holders []holder) []holder {
+	for i := range holders {
+		holders[i].bytes = holders[i].pendingBytes
+	}
+	return slices.DeleteFunc(holders, func(h holder) bool { return h.bytes == 0 })
 }
 
 // samplePace updates the connection's pace, and returns the memory that it holds, including its pushes.
@@ -132,28 +166,16 @@ func (c *conn) waitsForClient() bool {
 // hold too little to keep anybody waiting.
 func (s *Server) closeSlow(slow []holder, wanted int64) {
 	slices.SortFunc(slow, func(a, b holder) int { return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.conn.id, b.conn.id)) })
-	var total, returned int64
-	for _, h := range slow {
-		total += h.bytes
-	}
-	var closed []*conn
+	total, returned := heldBy(slow), int64(0)
+	var closed []holder
 	for _, h := range slow {
 		matters := returned < wanted && total-returned > s.memory.pool.laneBytes/2
 		if matters || h.conn.account.isFinisher() {
-			closed, returned = append(closed, h.conn), returned+h.bytes
+			closed, returned = append(closed, h), returned+h.bytes
 		}
 	}
-	if len(closed) == 0 {
-		return
-	}
-	s.stalledClients.Add(uint64(len(closed)))
-	s.config.Log.Warn("closing Redis connections whose clients read or send too slowly, because others need their memory",
-		"connections", len(closed), "bytes", returned, "client", closed[0].socket.RemoteAddr())
-	for _, c := range closed {
-		c.account.pace.closed = true
-		socket.DiscardOnClose(c.socket)
-		c.queue.abandon()
-		go c.abort() // closing a socket with TLS can block
+	for _, h := range closed {
+		h.conn.disconnect(memoryNeeded, "bytes", h.bytes)
 	}
 }
 

@@ -1,9 +1,7 @@
 package resp
 
 import (
-	"errors"
 	"math/bits"
-	"os"
 	"sync/atomic"
 	"time"
 
@@ -237,18 +235,9 @@ func (w *replyWriter) limitUnsent() {
 	}
 }
 
-// awaitUncongested reports false if the client does not read in time.
+// awaitUncongested waits until the client has read enough. It reports false if the connection is closed first.
 func (w *replyWriter) awaitUncongested() bool {
-	began := time.Now()
-	w.blockedAt.Store(began.UnixNano())
+	w.noteBlocked()
 	defer w.blockedAt.Store(0)
-	for {
-		deadline := w.writeDeadline(began)
-		if !time.Now().Before(deadline) || w.socket.SetWriteDeadline(deadline) != nil {
-			return false
-		}
-		if err := socket.AwaitUncongested(w.socket); !errors.Is(err, os.ErrDeadlineExceeded) {
-			return err == nil
-		}
-	}
+	return w.socket.SetWriteDeadline(time.Time{}) == nil && socket.AwaitUncongested(w.socket) == nil
 }

@@ -44,11 +44,11 @@ func sendBackup(r *request) {
 	case !c.options.wantsFile || s.config.Backup == nil:
 		r.fail(noReplicas)
 		return
-	case s.sendingBackup.Swap(true):
+	case !c.becomeBackupClient():
 		r.fail("ERR this node is already sending a backup; try again later")
 		return
 	}
-	defer s.sendingBackup.Store(false)
+	defer s.backupClient.CompareAndSwap(c, nil)
 	file, length, err := c.awaitBackup()
 	if err != nil {
 		s.config.Log.Warn("cannot send a backup to a Redis client", "client", c.remoteAddr(), "error", err)
@@ -68,6 +68,20 @@ func sendBackup(r *request) {
 			return
 		}
 	}
+}
+
+// becomeBackupClient reports whether c may take a backup. A node sends one backup at a time, so it closes a client that has stopped
+// reading the previous backup.
+func (c *conn) becomeBackupClient() bool {
+	s := c.server
+	previous := s.backupClient.Load()
+	if previous != nil {
+		if !previous.replies.isBlockedFor(s.config.WriteTimeout) {
+			return false
+		}
+		previous.disconnect(backupNeeded)
+	}
+	return s.backupClient.CompareAndSwap(previous, c) || s.backupClient.CompareAndSwap(nil, c)
 }
 
 // awaitBackup takes a backup, unless the client leaves or the server stops first.
