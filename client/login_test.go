@@ -112,7 +112,7 @@ func TestEveryMethodNeedsExactlyItsCommands(t *testing.T) {
 			return callMethod(method, sampleArguments(ctx, method.Type(), "{t}"+m.Name))
 		}
 		switch m.Name {
-		case "Close", "First", "Map", "NewBatch", "Session", "Token", "Unblock": // they send no command
+		case "Close", "First", "Map", "NewBatch", "Session", "SetPassword", "Token", "Unblock": // they send no command
 		case "Subscribe", "PSubscribe", "SSubscribe", "WatchKeys":
 			must(0, s.redis.ConfigSet(ctx, "notify-keyspace-events", "KA").Err())
 			command := strings.Replace(m.Name, "WatchKeys", "PSubscribe", 1)
@@ -125,7 +125,7 @@ func TestEveryMethodNeedsExactlyItsCommands(t *testing.T) {
 			done := make(chan error, 1)
 			session.Submit([]*client.Call{{Ops: []kv.Op{{Kind: kv.Get}}, Done: func(c *client.Call) { done <- c.Err }}})
 			expectDenied(t, m.Name, <-done, client.ErrInvalid)
-		case "Sync":
+		case "Ping", "Sync":
 			s.allow("")
 			must(0, run())
 		case "Admin", "Status", "StatusWithSizes":
