@@ -163,7 +163,8 @@ const (
 	// is set. The value of a collection is empty. Next is the key at which to continue, or nil at the end. The work per
 	// call is bounded, so a Scan may return fewer keys than exist, or none, together with a Next. A Scan with Values
 	// stops before a key whose value is longer than MaxValueBytes. If that is its first key, it returns [OnlyRanges],
-	// only that key, the value's length as Number, and Next. A Scan must be the only operation of its command.
+	// only that key, the value's length as Number, and Next. A Scan must be the only operation of its command. Without
+	// a Limit, Next may be only a prefix of the next key.
 	Scan
 	// Put sets Key to Value. It removes the key's expiry unless KeepTTL is set.
 	Put

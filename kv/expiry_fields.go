@@ -45,8 +45,12 @@ func (k *keyspace) removeDue(r *table.Record, allowed int) (done int) {
 		return k.sweep(r, allowed)
 	}
 	if k.expired(r) {
+		done = 1
+		if len(r.Key) > shortKeyBytes { // a long key takes longer to hash, and its notifications take more memory
+			done += len(r.Key) / shortKeyBytes
+		}
 		k.removeExpired(r)
-		return 1
+		return done
 	}
 	view := r.Value.ExpiringHash().AsOf(k.clock)
 	n := min(max(allowed/keysPerField, 1), view.Expired())

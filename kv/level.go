@@ -125,6 +125,9 @@ func (c Command) Level() uint64 {
 		if c.Ops[i].isRestrictedJoin() || c.Ops[i].IsFunction() {
 			level = max(level, FidelityLevel)
 		}
+		if c.Ops[i].HasLongKey() || c.Ops[i].importsLongKey() {
+			level = max(level, LimitsLevel)
+		}
 		if c.Ops[i].Kind == Piece {
 			level = max(level, c.Ops[i].pieceLevel())
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -13,8 +14,8 @@ import (
 // limit names another outcome. Every replica of a store must use the same numbers, so they are constants. Changing one
 // changes the format.
 const (
-	// MaxKeyBytes is the longest key. The empty key is valid.
-	MaxKeyBytes = 16 << 10
+	// MaxKeyBytes is the longest key. A key above 16 KiB needs [LimitsLevel]. The empty key is valid.
+	MaxKeyBytes = level.LongKeyBytes
 	// MaxValueBytes is the longest value in a command or a reply. A Put of a longer value is Invalid. An Append or
 	// Overwrite that would produce a longer value is [TooLarge], unless it sets Long.
 	MaxValueBytes = 8 << 20

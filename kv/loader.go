@@ -251,7 +251,7 @@ func (l *Loader) takeReply(r *stateReader) {
 }
 
 func (l *Loader) takeRecord(r *stateReader) {
-	key := r.sized(MaxKeyBytes)
+	key := r.sized(uint64(l.store.maxKeyBytes()))
 	version := r.fixed64()
 	expires, kind, longest := int64(0), collection.None, uint64(MaxLongBytes)
 	if l.store.level >= TypesLevel {

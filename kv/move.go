@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/compact"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/table"
 	"github.com/understudy-kv/understudy/raft/field"
@@ -15,12 +16,17 @@ import (
 // While the partition count changes, each round of the coordinator moves one range of keys. This file runs the
 // operations of such a round. docs/internals/partitions.md explains the protocol.
 
-// A KeyRange holds the keys from From (inclusive) to Until (exclusive), in all databases. An empty Until means no end.
+// A KeyRange holds the keys whose [ring.Position] lies between From (inclusive) and Until (exclusive), in all databases. An empty
+// Until means no end.
 type KeyRange struct{ From, Until string }
 
 // Holds reports whether a key lies in the range.
 func (k KeyRange) Holds(key []byte) bool {
-	return string(key) >= k.From && (k.Until == "" || string(key) < k.Until)
+	return k.holdsPosition(compact.StringOf(ring.Position(key)))
+}
+
+func (k KeyRange) holdsPosition(position string) bool {
+	return position >= k.From && (k.Until == "" || position < k.Until)
 }
 
 const (
@@ -30,17 +36,18 @@ const (
 	visitBytes = 32
 )
 
-// A dbRecord is a record with its database.
+// A dbRecord is a record with its database and its [ring.Position].
 type dbRecord struct {
 	*table.Record
-	db     uint8
-	leaves bool
+	position string
+	db       uint8
+	leaves   bool
 }
 
 func (s *Store) isLong(r *table.Record) bool { return r.MemoryBytes() > s.scale.Bytes(longValueBytes) }
 
 // limitRange returns the records of an operation's range. If they exceed its limit, it returns only the first ones, and
-// the key that follows them. The first key of the range always fits, and no other key has a long value that leaves.
+// the position that follows them. The first key of the range always fits, and no other key has a long value that leaves.
 // An export also ends before an expired key, which could return to life in a partition whose clock is behind.
 func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 	keys, after := o.KeyRange(), o.destination()
@@ -49,29 +56,30 @@ func (s *Store) limitRange(o *Op) (records []dbRecord, next []byte) {
 			continue
 		}
 		bytes := 0
-		t.Ascend(keys.From, func(r *table.Record) bool {
-			key := []byte(r.Key)
-			if !keys.Holds(key) {
+		t.AscendPositions(keys.From, func(position string, r *table.Record) bool {
+			if !keys.holdsPosition(position) {
 				return false
 			}
 			s.pace(4)
-			leaves := after.Locate(key) != s.place.partition
+			leaves := after.Locate(compact.BytesOf(r.Key)) != s.place.partition
 			bytes += visitBytes
 			if leaves {
 				bytes += r.MemoryBytes()
+			} else if len(r.Key) > shortKeyBytes { // finding its slot takes about as long as copying it
+				bytes += len(r.Key)
 			}
 			isOverdue := o.Kind == ExportRange && r.IsDue(s.locks.cutoff)
 			fits := bytes <= o.byteLimit() && !(leaves && s.isLong(r)) && !isOverdue
-			if !fits && r.Key != keys.From {
-				keys.Until = r.Key
-				next = []byte(r.Key)
+			if !fits && position != keys.From {
+				keys.Until = position
+				next = []byte(position)
 				return false
 			}
-			records = append(records, dbRecord{r, uint8(db), leaves})
+			records = append(records, dbRecord{r, position, uint8(db), leaves})
 			return true
 		})
 	}
-	return slices.DeleteFunc(records, func(r dbRecord) bool { return next != nil && r.Key >= keys.Until }), next
+	return slices.DeleteFunc(records, func(r dbRecord) bool { return next != nil && r.position >= keys.Until }), next
 }
 
 // measureRange runs a [MeasureRange].
@@ -84,6 +92,9 @@ func (s *Store) measureRange(o *Op) Result {
 	for _, r := range records {
 		if r.leaves && s.isLong(r.Record) {
 			m.LongIn = append(m.LongIn, r.db)
+			if r.Key != r.position {
+				m.LongKey = []byte(r.Key)
+			}
 		}
 	}
 	return m.result()
@@ -252,13 +263,12 @@ func (s *Store) AdoptLayout(l ring.Layout) {
 // dropForeign removes the keys of a range that the store no longer owns.
 func (s *Store) dropForeign(t *table.Table, keys KeyRange) {
 	var foreign [][]byte
-	t.Ascend(keys.From, func(r *table.Record) bool {
-		key := []byte(r.Key)
-		if !keys.Holds(key) {
+	t.AscendPositions(keys.From, func(position string, r *table.Record) bool {
+		if !keys.holdsPosition(position) {
 			return false
 		}
 		s.pace(4)
-		if !s.place.owns(key) {
+		if key := compact.BytesOf(r.Key); !s.place.owns(key) {
 			foreign = append(foreign, key)
 		}
 		return true

@@ -57,7 +57,7 @@ func (o *Op) allowance() uint64 { return o.Since }
 
 // hasValidRange checks an operation that has a range.
 func (o *Op) hasValidRange() bool {
-	if len(o.Args) != 2 || max(len(o.Args[0]), len(o.Args[1])) > MaxKeyBytes {
+	if len(o.Args) != 2 || max(len(o.Args[0]), len(o.Args[1])) > ring.MaxBoundBytes {
 		return false
 	}
 	if o.Kind == SetLayout {
@@ -77,6 +77,8 @@ type RangeMeasurement struct {
 	Next []byte
 	// LongIn lists the databases in which the first key of the range has a long value that has to leave.
 	LongIn []uint8
+	// LongKey is that key, unless it equals the beginning of the range.
+	LongKey []byte
 	// Keys and Bytes are the number and the memory of all keys in the range, whatever the limit. They are valid only if
 	// Counted is set, because earlier releases do not count.
 	Keys, Bytes int
@@ -90,6 +92,9 @@ func (m RangeMeasurement) result() Result {
 	if m.Counted {
 		r.Number, r.Version = 1+int64(m.Keys), uint64(m.Bytes)
 	}
+	if m.LongKey != nil {
+		r.Keys = [][]byte{m.LongKey}
+	}
 	if m.UsedAllowance {
 		r.Values = [][]byte{{1}}
 	}
@@ -98,7 +103,7 @@ func (m RangeMeasurement) result() Result {
 
 // RangeMeasurement decodes the result of a [MeasureRange].
 func (r *Result) RangeMeasurement() RangeMeasurement {
-	m := RangeMeasurement{Next: r.Next, LongIn: r.Value, UsedAllowance: len(r.Values) > 0}
+	m := RangeMeasurement{Next: r.Next, LongIn: r.Value, LongKey: slices.Concat(r.Keys...), UsedAllowance: len(r.Values) > 0}
 	if r.Number > 0 {
 		m.Keys, m.Bytes = int(r.Number-1), int(r.Version)
 		m.Counted = true
@@ -112,7 +117,7 @@ type RangeExport struct {
 	Moved []byte
 	// Keys is the number of keys in the exported part of the range, including the keys that stay.
 	Keys int
-	// Next is nil if the whole range was exported. Otherwise it is the first key that exceeded the limit.
+	// Next is nil if the whole range was exported. Otherwise it is the [ring.Position] of the first key that exceeded the limit.
 	Next []byte
 	// Notifications is the partition's setting of keyspace notifications.
 	Notifications notify.Flags
@@ -142,7 +147,16 @@ func (r *Result) RangeExport() RangeExport {
 }
 
 // ImportKeysOp returns the [ImportKeys] of a series of encoded [MovedKey]s.
-func ImportKeysOp(encoded []byte) Op { return Op{Kind: ImportKeys, Args: chunksOf(encoded)} }
+func ImportKeysOp(encoded []byte) Op {
+	o := Op{Kind: ImportKeys, Args: chunksOf(encoded)}
+	for m := range MovedKeys(encoded) {
+		o.Long = o.Long || isLongKey(m.Key)
+	}
+	return o
+}
+
+// importsLongKey reports whether o is an [ImportKeys] that has to wait until its partition has reached [LimitsLevel].
+func (o *Op) importsLongKey() bool { return o.Kind == ImportKeys && o.Long }
 
 // chunksOf divides bytes that may exceed the limit of a value into the arguments of an operation.
 func chunksOf(b []byte) [][]byte { return slices.Collect(slices.Chunk(b, MaxValueBytes)) }

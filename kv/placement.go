@@ -130,11 +130,11 @@ func (s *Store) layoutParts() [][]byte {
 }
 
 func (l *Loader) takeLayout(r *stateReader) {
-	layout, ok := ring.DecodeLayout(r.sized(3 * MaxKeyBytes))
+	layout, ok := ring.DecodeLayout(r.sized(3 * ring.MaxBoundBytes))
 	knownSince := r.fixed64()
 	var locked *KeyRange
 	if r.uvarint(1) == 1 {
-		locked = &KeyRange{string(r.sized(MaxKeyBytes)), string(r.sized(MaxKeyBytes))}
+		locked = &KeyRange{string(r.sized(ring.MaxBoundBytes)), string(r.sized(ring.MaxBoundBytes))}
 	}
 	switch s := l.store; {
 	case !r.whole():

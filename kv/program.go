@@ -22,6 +22,7 @@ type Program struct {
 	attempts     int                // of the round so far
 	counter      func(Audience) int // or nil
 	allowance    allowance
+	maxKeyBytes  int
 
 	ops []Op // of the current call
 
@@ -76,7 +77,7 @@ var guessedReply = []byte("+guess\r\n")
 // NewProgram returns a program for a cluster with the given number of partitions. It reports its work to pace, which
 // may suspend it or panic. After a panic the program must not be used again.
 func NewProgram(partitions int, participants Participants, pace func(steps int)) *Program {
-	p := &Program{store: newScratch(0), participants: participants, layout: ring.Layout{Count: partitions}}
+	p := &Program{store: newScratch(0), participants: participants, layout: ring.Layout{Count: partitions}, maxKeyBytes: MaxKeyBytes}
 	p.store.program, p.store.pacer = p, pace
 	return p
 }

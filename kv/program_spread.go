@@ -128,7 +128,7 @@ func (c *spreadCommand) send(o *Op, need Need) Result {
 // fetch copies a value into the scratch store, unless that already has the key's present state.
 func (c *spreadCommand) fetch(db uint8, key []byte) {
 	qualified := QualifiedKey(db, string(key))
-	if _, known := c.known[qualified]; known || len(key) > MaxKeyBytes { // a pattern of SORT can name any length
+	if _, known := c.known[qualified]; known || len(key) > c.program.maxKeyBytes { // a pattern of SORT can name any length
 		return
 	}
 	c.known[qualified] = false

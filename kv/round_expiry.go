@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -52,12 +53,11 @@ func (s *Store) expireForRange(o *Op) {
 	s.redelivery.stepLead = 0 // any record that is due by the cutoff would end the range
 	var due []string
 	records, _ := s.limitRange(o)
+	records = slices.DeleteFunc(records, func(r dbRecord) bool { return !r.IsDue(s.clock) })
+	slices.SortStableFunc(records, func(a, b dbRecord) int { return cmp.Compare(a.position, b.position) })
 	for _, r := range records {
-		if r.IsDue(s.clock) {
-			due = append(due, r.Key)
-		}
+		due = append(due, r.Key)
 	}
-	slices.Sort(due)
 	for left := s.scale.Count(expiredPerEmptyEntry); left > 0 && len(due) > 0; due = due[1:] {
 		left -= s.removeIfExpired([]byte(due[0]))
 	}

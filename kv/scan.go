@@ -95,6 +95,7 @@ type scanner struct {
 	bytes  int
 	result Result
 
+	passed     string // the last key that the page covers
 	progress   scanProgress
 	visitsLeft int
 }
@@ -106,9 +107,30 @@ func (w *scanner) visit(r *table.Record) bool {
 		return false
 	}
 	if w.isFull() {
-		w.result.Next = []byte(key)
+		w.endBefore(key)
 		return false
 	}
+	more := w.examine(r)
+	w.passed = key
+	return more
+}
+
+// endBefore ends the page before a key. Clients of earlier releases cannot continue at a long key, so it is replaced by its
+// shortest prefix above the page. A scan with a limit keeps the key, because the cursor of SCAN must name a present key.
+func (w *scanner) endBefore(key string) {
+	if len(key) > shortKeyBytes && w.op.Limit == 0 {
+		shared := 0
+		for shared < len(w.passed) && key[shared] == w.passed[shared] {
+			shared++
+		}
+		key = key[:shared+1]
+	}
+	w.result.Next = []byte(key)
+}
+
+// examine adds a record to the page if it matches, and reports whether to continue.
+func (w *scanner) examine(r *table.Record) bool {
+	key := r.Key
 	w.progress.pass(r)
 	w.visitsLeft--
 	const perKey = 64 // about what a visit costs before the first byte is compared
@@ -136,7 +158,7 @@ func (w *scanner) isFull() bool {
 // if it is the first. It reports whether to continue.
 func (w *scanner) takeLong(r *table.Record) bool {
 	if len(w.result.Keys) > 0 {
-		w.result.Next = []byte(r.Key)
+		w.endBefore(r.Key)
 		return false
 	}
 	w.result = Result{Code: OnlyRanges, Keys: [][]byte{[]byte(r.Key)}, Number: int64(r.Value.Len())}

@@ -26,6 +26,8 @@ const (
 	maxScanEnds, maxLoggedScanEnds = 256, 64
 	// maxLoggedScanKeyBytes is the longest key that the replicated memory holds. Of a longer key it has only the hash.
 	maxLoggedScanKeyBytes = 512
+	// clusterScanKeyBytes limits the keys in the memories of reads of all partitions together.
+	clusterScanKeyBytes = 4 << 20
 	// maxScanPause is the time after which an earlier page or restart is unlikely to belong to the same scan.
 	maxScanPause = uint64(10 * time.Minute)
 	// firstRestartKeys is how much the page after the first restart grows.
@@ -92,7 +94,7 @@ func (s *Store) resolveCursor(m *scanMemory, cursor uint64) (key string) {
 // every replica has run.
 func (s *Store) resolveScriptCursor(cursor uint64) (key string) {
 	if ends := s.scans.ends; len(ends) > 0 {
-		if last := &ends[len(ends)-1]; last.stamp == s.stamp && last.hasCursor(s.db, cursor) {
+		if last := &ends[len(ends)-1]; last.stamp == s.stamp && last.hasCursor(s.db, cursor) && last.key != "" {
 			return last.key
 		}
 	}
@@ -155,6 +157,7 @@ func (s *Store) beginPage(m *scanMemory, key string, hasCursor bool) (p scanProg
 func (s *Store) endPage(m *scanMemory, key string, p scanProgress) {
 	end := scanEnd{scanProgress: p, hash: mix.Bytes(0, []byte(key)), key: key, db: s.db, stamp: s.stamp}
 	s.scans.add(end, s.scale.Count(maxScanEnds))
+	s.scans.limitKeys(max(clusterScanKeyBytes/s.place.span(), shortKeyBytes))
 	if m == &s.loggedScans && s.level >= FencingLevel {
 		if len(key) > maxLoggedScanKeyBytes {
 			end.key = ""
@@ -171,6 +174,17 @@ func (m *scanMemory) add(end scanEnd, limit int) {
 		m.ends = slices.Delete(m.ends, i, i+1)
 	}
 	m.ends = append(m.ends, end)
+}
+
+// limitKeys keeps the newest keys that fit into some bytes. Of the other keys, only the hashes stay.
+func (m *scanMemory) limitKeys(bytes int) {
+	for i := len(m.ends) - 1; i >= 0; i-- {
+		if e := &m.ends[i]; len(e.key) > bytes {
+			e.key = ""
+		} else {
+			bytes -= len(e.key)
+		}
+	}
 }
 
 // scanSection encodes the replicated memory.

@@ -110,7 +110,7 @@ func TestScanWorkLimit(t *testing.T) {
 func TestScanBytesLimit(t *testing.T) {
 	c := newClient(t)
 	for i := range 3 {
-		c.do(op(Put, fmt.Sprint(i, strings.Repeat("k", MaxKeyBytes-1)), strings.Repeat("x", MaxValueBytes)))
+		c.do(op(Put, fmt.Sprint(i, strings.Repeat("k", shortKeyBytes-1)), strings.Repeat("x", MaxValueBytes)))
 	}
 	if pages, keys := c.pages(Op{WithValues: true}); pages != 3 || keys != 3 {
 		t.Errorf("%d keys in %d pages", keys, pages)

@@ -39,7 +39,7 @@ const MaxAudienceBytes = 512
 
 const scriptLacksCount = "ERR the script needs the number of subscribers of a channel, and had no effect"
 
-// AddCount gives a script's operation the size of an audience. All counts together must fit into [MaxKeyBytes].
+// AddCount gives a script's operation the size of an audience. All counts together must fit into 16 KiB.
 func (o *Op) AddCount(a Audience, count int) {
 	o.End = append(binary.AppendUvarint(o.End, uint64(len(a))), a...)
 	o.End = binary.AppendUvarint(o.End, uint64(count))

@@ -18,8 +18,8 @@ type Layout struct {
 	// Count is the number of partitions for the keys outside the range.
 	Count int
 
-	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in byte order. These
-	// fields, Passed and NextRules are zero unless the layout is changing.
+	// Next is the number of partitions for the keys from From (inclusive) to Until (exclusive), in the order of their
+	// [Position]. These fields, Passed and NextRules are zero unless the layout is changing.
 	Next        int
 	From, Until string
 	// Passed estimates how many keys have been found in the range while it was moved. It ignores later writes.
@@ -28,7 +28,7 @@ type Layout struct {
 	Rules, NextRules Rules
 }
 
-// MaxBoundBytes limits [Layout.From] and [Layout.Until]. It is the length of the longest key.
+// MaxBoundBytes limits [Layout.From] and [Layout.Until]. Clients of earlier releases reject longer bounds.
 const MaxBoundBytes = 16 << 10
 
 // maxLayoutBytes is the maximum size of an encoded layout.
@@ -46,7 +46,7 @@ func (l Layout) Span() int { return max(l.Count, l.Next) }
 // Locate returns the partition that holds a key.
 func (l *Layout) Locate(key []byte) int {
 	count, rules := l.Count, l.Rules
-	if l.Next != 0 && string(key) >= l.From && string(key) < l.Until {
+	if l.Next != 0 && l.hasInRange(Position(key)) {
 		count, rules = l.Next, l.NextRules
 	}
 	if count <= 1 {
@@ -56,6 +56,10 @@ func (l *Layout) Locate(key []byte) int {
 		return Partition(rule.Slot, count)
 	}
 	return Partition(Slot(key), count)
+}
+
+func (l *Layout) hasInRange(position []byte) bool {
+	return string(position) >= l.From && string(position) < l.Until
 }
 
 // String describes the layout in one line.

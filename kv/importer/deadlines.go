@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -107,7 +108,7 @@ func (t *deadlineTable) isExpiry(c *command, now int64) bool {
 	}
 	k := c.keys[0]
 	if c.failed { // the cluster cannot hold such a key, so its deletion does not count as a write
-		return k.db >= kv.Databases || len(k.name) > kv.MaxKeyBytes
+		return k.db >= kv.Databases || len(k.name) > level.ShortKeyBytes
 	}
 	if !c.is("hdel") {
 		deadline, _ := t.get(c.keys[0])

@@ -233,7 +233,7 @@ func TestUnsupportedDataIsCountedAndNamed(t *testing.T) {
 	from.do("SET %s too-long", strings.Repeat("k", 20_000))
 	from.do("SET brief soon PX 200")
 	from.db(20).Set(t.Context(), "high\x1b", 1, 0)
-	want := []string{`key in a database above 15 ["high\x1b" in database 20]`, `key whose name exceeds 16 KiB ["kkk`}
+	want := []string{`key in a database above 15 ["high\x1b" in database 20]`, `key whose name exceeds 256 KiB ["kkk`}
 	data := from.save()
 	time.Sleep(210 * time.Millisecond)
 	for _, options := range []importer.Options{{}, {Cluster: to.client}} {

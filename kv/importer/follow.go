@@ -248,6 +248,9 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 		return err
 	}
 	for c := range commandsOf(units) {
+		if slices.ContainsFunc(c.keys, func(k dbKey) bool { return f.tally.isTooLong(len(k.name)) }) {
+			c.failed, c.ops = true, nil
+		}
 		f.deadlines.probeFields(c)
 	}
 	if err := f.apply(units); err != nil {

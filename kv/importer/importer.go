@@ -229,6 +229,7 @@ func (im *Importer) awaitLevel(ctx context.Context) error {
 		}
 		cancel()
 	}
+	im.tally.onlyShortKeys = level < kv.LimitsLevel
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 )
 
@@ -142,6 +143,11 @@ func (l *loader) load(it *rdb.Item) error {
 	return l.writer.writeKey(it)
 }
 
+// isTooLong reports whether the cluster refuses keys of a length.
+func (t *tally) isTooLong(keyBytes int) bool {
+	return keyBytes > kv.MaxKeyBytes || (t.onlyShortKeys && keyBytes > level.ShortKeyBytes)
+}
+
 // admit reports whether an item is a key that the cluster can hold, and notes whatever is left out.
 func (t *tally) admit(it *rdb.Item) bool {
 	what := it.What
@@ -153,7 +159,9 @@ func (t *tally) admit(it *rdb.Item) bool {
 	case it.DB >= kv.Databases:
 		what = highDatabase
 	case len(it.Key) > kv.MaxKeyBytes:
-		what = "key whose name exceeds 16 KiB"
+		what = "key whose name exceeds 256 KiB"
+	case t.isTooLong(len(it.Key)):
+		what = fmt.Sprintf("key whose name exceeds 16 KiB, which needs feature level %d", kv.LimitsLevel)
 	case it.Type == collection.None && it.Longest > kv.MaxLongBytes:
 		what = "string that exceeds 512 MiB"
 	case it.Type != collection.None && it.Longest > kv.MaxLargeValueBytes:

@@ -266,7 +266,7 @@ func (f *follower) writeCopies() error {
 				continue
 			}
 		}
-		if len(c.name) <= kv.MaxKeyBytes {
+		if !f.tally.isTooLong(len(c.name)) {
 			keyWriter{f.writer, uint8(c.db), []byte(c.name)}.next(kv.Op{Kind: kv.Delete})
 		}
 	}

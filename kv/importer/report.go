@@ -117,6 +117,8 @@ type tally struct {
 	// firstOmission, unless nil, is called for the first omitted item of each kind.
 	firstOmission func(what, name string)
 	mayEvict      func(db uint8, key string, hasTTL bool) bool
+	// onlyShortKeys is set before the import begins if the cluster is below [kv.LimitsLevel].
+	onlyShortKeys bool
 }
 
 type counts struct {

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/kv/redis"
 )
 
 // allow makes the actor a user's client, and sets that user's channels.
@@ -46,7 +47,7 @@ func TestClientRecoversFromRefusal(t *testing.T) {
 	l := newLinkedFeed(1, 0)
 	var names []string
 	for i := range 300 {
-		names = append(names, fmt.Sprint(i, strings.Repeat("x", kv.MaxKeyBytes)))
+		names = append(names, fmt.Sprint(i, strings.Repeat("x", redis.MaxChannelBytes)))
 	}
 	l.allow("&*")
 	l.conn.Subscribe(Shard, names, nil)

@@ -22,7 +22,7 @@ func FuzzCommands(f *testing.F) {
 		f.Add(seed, "0x1.8p1 [^a-c]* #3")
 	}
 	f.Fuzz(func(t *testing.T, seed uint64, words string) {
-		g := newGenerator(seed, words[:min(len(words), kv.MaxKeyBytes)])
+		g := newGenerator(seed, words[:min(len(words), 16<<10)])
 		r, twin := newReplica(t), newReplica(t)
 		for range 10 {
 			for _, args := range g.refill() {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
 // Most scripts take a channel's name from their text, from their arguments, or from both. From each count that a store has
@@ -23,7 +24,7 @@ const (
 )
 
 // The counts of all templates fit into an operation.
-const _ uint = kv.MaxKeyBytes - maxTemplates*(kv.MaxAudienceBytes+16)
+const _ uint = level.ShortKeyBytes - maxTemplates*(kv.MaxAudienceBytes+16)
 
 // scriptAudiences is what an actor has learned about one script.
 type scriptAudiences struct {

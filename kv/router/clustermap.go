@@ -252,9 +252,12 @@ func (a *Actor) resume(s stage) {
 	for range a.queues[s].count {
 		c := a.queues[s].first.value
 		c.moveTo(routing)
-		if c.partition == nil { // it came before the first map, or it is a blocking command
+		switch {
+		case s == awaitingLevel && a.exceedsKeyLimit(c):
+			a.reject(c, errLongKey)
+		case c.partition == nil: // it came before the first map, or it is a blocking command
 			a.route(c)
-		} else {
+		default:
 			c.partition.enqueue(c)
 		}
 	}

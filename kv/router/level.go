@@ -19,9 +19,25 @@ func (a *Actor) isPremature(c *Call) bool {
 // holdBack keeps a premature call until the next map, which is asked for soon.
 func (a *Actor) holdBack(c *Call) {
 	c.moveTo(awaitingLevel)
+	a.maps.doubted = a.maps.doubted || a.exceedsKeyLimit(c)
 	if a.maps.upgrade.list == nil {
 		a.timers.set(&a.maps.upgrade, upgradeTimer{a}, a.now+a.config.Silence/2)
 	}
+}
+
+// exceedsKeyLimit reports whether c has a key that is too long for the level of the map. Such a call waits only for a fresh map,
+// because an application treats the limit as it treats any other. The first level of a new cluster is about to rise.
+func (a *Actor) exceedsKeyLimit(c *Call) bool {
+	m := &a.maps.current
+	if m.Level >= kv.LimitsLevel || (m.Level <= kv.FirstLevel && m.Elastic()) {
+		return false
+	}
+	for i := range c.Ops {
+		if c.Ops[i].HasLongKey() {
+			return true
+		}
+	}
+	return false
 }
 
 type upgradeTimer struct{ actor *Actor }

@@ -18,7 +18,7 @@ type keySample struct {
 	next int
 }
 
-// isAboutToMove adds a key to the sample, and reports whether one of the next moves is likely to lock it.
+// isAboutToMove adds the [ring.Position] of a key to the sample, and reports whether one of the next moves is likely to lock it.
 func (s *keySample) isAboutToMove(key []byte, l ring.Layout) bool {
 	cursor := l.Until
 	if l.From != "" { // the change is being reversed
@@ -50,5 +50,5 @@ func (a *Actor) isolateIfMoving(c *Call) {
 	if a.sample == nil {
 		a.sample = new(keySample)
 	}
-	c.unbatched = a.sample.isAboutToMove(c.Ops[0].Key, a.layout)
+	c.unbatched = a.sample.isAboutToMove(ring.Position(c.Ops[0].Key), a.layout)
 }

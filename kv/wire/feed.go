@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
@@ -197,7 +199,10 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 8, m.Gap)
 	b = field.AppendBool(b, 9, m.NotLeader)
 	b = field.AppendNumber(b, 10, uint64(m.First))
-	b = field.AppendBool(b, 20, m.NotificationsLost)
+	// Earlier releases reject a long name. They skip its event, and are told that they have lost a notification.
+	onlyLongLost := !m.NotificationsLost && slices.ContainsFunc(m.Events, hasLongName)
+	b = field.AppendBool(b, 20, m.NotificationsLost || onlyLongLost)
+	b = field.AppendBool(b, 30, onlyLongLost)
 	b = field.AppendNumber(b, 21, m.Selection)
 	b = appendPositions(b, m.Positions)
 	b = field.AppendNumber(b, 23, m.Known)
@@ -209,24 +214,36 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 	}
 	var order *kv.MessageOrder // the last order that was written
 	for _, e := range m.Events {
-		if e.Kind == kv.OrderEnd { // earlier releases would treat an unknown kind as a message, but they skip field 14
-			b = field.AppendItem(b, 14, uint64(e.Kind))
+		if hasLongName(e) {
+			b = field.AppendElement(b, 29, appendEvent(nil, e, new(*kv.MessageOrder)))
 		} else {
-			b = field.AppendItem(b, 11, uint64(e.Kind))
+			b = appendEvent(b, e, &order)
 		}
-		b = field.AppendBytes(b, 12, []byte(e.Name))
-		b = field.AppendBytes(b, 13, e.Payload)
-		b = field.AppendFixed64(b, 15, e.Ends)
-		b = field.AppendNumber(b, 16, uint64(e.Rank))
-		b = field.AppendBool(b, 19, e.Notification)
-		switch {
-		case e.Order == nil:
-		case e.Order == order:
-			b = field.AppendBool(b, 18, true)
-		default:
-			order = e.Order
-			b = field.AppendElement(b, 17, order.AppendTo(nil))
-		}
+	}
+	return b
+}
+
+func hasLongName(e kv.Event) bool { return len(e.Name) > MaxTopicBytes }
+
+// appendEvent appends the fields 11 to 19.
+func appendEvent(b []byte, e kv.Event, lastOrder **kv.MessageOrder) []byte {
+	if e.Kind == kv.OrderEnd { // earlier releases would treat an unknown kind as a message, but they skip field 14
+		b = field.AppendItem(b, 14, uint64(e.Kind))
+	} else {
+		b = field.AppendItem(b, 11, uint64(e.Kind))
+	}
+	b = field.AppendBytes(b, 12, []byte(e.Name))
+	b = field.AppendBytes(b, 13, e.Payload)
+	b = field.AppendFixed64(b, 15, e.Ends)
+	b = field.AppendNumber(b, 16, uint64(e.Rank))
+	b = field.AppendBool(b, 19, e.Notification)
+	switch {
+	case e.Order == nil:
+	case e.Order == *lastOrder:
+		b = field.AppendBool(b, 18, true)
+	default:
+		*lastOrder = e.Order
+		b = field.AppendElement(b, 17, e.Order.AppendTo(nil))
 	}
 	return b
 }
@@ -234,6 +251,7 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 // DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. Payloads alias b.
 func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 	var order *kv.MessageOrder // the last order that was read
+	var onlyLongLost bool
 	d := field.NewReader(b)
 	for d.Next() {
 		switch d.Number {
@@ -266,6 +284,11 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 			if !d.Failed() {
 				m.Denied[len(m.Denied)-1].Kind = TopicKind(d.Int(int(ShardTopic)))
 			}
+		case 29:
+			d.Check(len(m.Events) < MaxBatchEvents)
+			m.Events = append(m.Events, readLongEvent(&d))
+		case 30:
+			onlyLongLost = d.Bool()
 		case 12, 13, 15, 16, 17, 18, 19:
 			d.Check(len(m.Events) > 0)
 			if !d.Failed() {
@@ -275,14 +298,30 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 			readFeedHead(&d, &m.Feed, &m.ID, &m.From, &m.To)
 		}
 	}
+	m.NotificationsLost = m.NotificationsLost && !onlyLongLost
 	return m, d.Err("feed batch")
+}
+
+// readLongEvent decodes the event with a long name that the current field of outer holds.
+func readLongEvent(outer *field.Reader) (e kv.Event) {
+	var order *kv.MessageOrder
+	d := field.NewReader(outer.Bytes())
+	for d.Next() {
+		if d.Number == 11 || d.Number == 14 {
+			e.Kind = kv.EventKind(d.Byte())
+		} else {
+			readEventField(&d, &e, &order)
+		}
+	}
+	outer.Check(!d.Failed())
+	return e
 }
 
 // readEventField decodes one field of the current event e.
 func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
 	switch d.Number {
 	case 12:
-		e.Name = d.Text(MaxTopicBytes)
+		e.Name = d.Text(notify.MaxPrefixBytes + kv.MaxKeyBytes)
 	case 13:
 		e.Payload = d.Bytes()
 	case 15:

@@ -3,8 +3,8 @@ package wire
 import (
 	"math"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -58,8 +58,8 @@ const (
 	maxSelectionBytes    = 2 << 10
 	// MaxTopicChanges is the maximum length of [Selection.Changes].
 	MaxTopicChanges = 4096
-	// MaxTopicBytes is the maximum length of a topic's name. No message has a longer channel.
-	MaxTopicBytes = notify.MaxPrefixBytes + kv.MaxKeyBytes
+	// MaxTopicBytes is the maximum length of a topic's name. Only the notifications of long keys have longer channels.
+	MaxTopicBytes = notify.MaxPrefixBytes + redis.MaxChannelBytes
 )
 
 // Fits reports whether the patterns of s are short enough for a [Follow].

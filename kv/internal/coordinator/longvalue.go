@@ -27,9 +27,9 @@ type copiedValue struct {
 const maxRestarts = 2
 
 // prepare discards the progress of another key.
-func (c *longCopy) prepare(m move, l ring.Layout) {
-	if c.key != m.keys.From || c.layout != l.Number {
-		*c = longCopy{key: m.keys.From, layout: l.Number}
+func (c *longCopy) prepare(key string, l ring.Layout) {
+	if c.key != key || c.layout != l.Number {
+		*c = longCopy{key: key, layout: l.Number}
 	}
 }
 
@@ -63,7 +63,7 @@ func (a *Actor) restartCopy(db uint8) {
 
 // copyPiece copies the next piece of a value, or notes that the copy has to begin again.
 func (a *Actor) copyPiece(m move, db uint8) error {
-	c, key := &a.mover.long, []byte(m.keys.From)
+	c, key := &a.mover.long, []byte(a.mover.long.key)
 	v := &c.values[db]
 	export := kv.ExportPieceOp(db, key, v.next, a.mover.survey.roundBytes(a.scale.Bytes(moveBytes)))
 	read := a.submit(a.layout.Locate(key), export)
@@ -100,6 +100,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 // the value may still be copied without a lock.
 func (r *round) completeCopy(m move, moved kv.MovedKey) error {
 	c := &r.mover.long
+	c.prepare(string(moved.Key), r.layout) // the value may have become long since the range was measured
 	v := &c.values[moved.DB]
 	if v.complete && v.version == moved.Version {
 		return nil

@@ -105,11 +105,11 @@ func (a *Actor) moveNext(goal ring.Resize) error {
 	m := planMove(a.layout, goal)
 	a.addPartitions(m.span)
 	m.abandoned = a.abandonedGroups(goal)
-	long, err := a.measure(&m)
+	key, long, err := a.measure(&m)
 	if err != nil {
 		return err
 	}
-	a.mover.long.prepare(m, a.layout)
+	a.mover.long.prepare(key, a.layout)
 	if db, some := a.mover.long.nextToCopy(long); some {
 		return a.copyPiece(m, db)
 	}
@@ -136,16 +136,17 @@ func (a *Actor) abandonedGroups(goal ring.Resize) int {
 	return end - a.layout.Span()
 }
 
-// measure shortens the range to the size of a round, without locking it. It returns the databases in which the first key
-// has a long value that has to move.
-func (a *Actor) measure(m *move) (long []byte, err error) {
+// measure shortens the range to the size of a round, without locking it. It returns the first key, and the databases in which
+// that key has a long value that has to move.
+func (a *Actor) measure(m *move) (key string, long []byte, err error) {
+	key = m.keys.From
 	if a.mover.limit == 0 {
 		a.mover.limit = max(a.mover.survey.roundBytes(a.scale.Bytes(moveBytes))/m.span, 1)
 	}
 	requests := make([]*request, m.span)
 	for p := range requests {
 		if a.isUnreachable(p) {
-			return nil, noLeader(p)
+			return "", nil, noLeader(p)
 		}
 	}
 	allowances := a.mover.pace.shareAllowance(m.span)
@@ -158,12 +159,13 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 	counted := true // a leader of an earlier release does not count
 	for _, q := range requests {
 		if err := q.failure(); err != nil {
-			return nil, err
+			return "", nil, err
 		}
 		measured := q.Results[0].RangeMeasurement()
 		allowances[q.Partition].used = measured.UsedAllowance
 		m.endBefore(measured.Next)
 		long = append(long, measured.LongIn...)
+		key = cmp.Or(string(measured.LongKey), key)
 		counted = counted && measured.Counted
 		left.keys += measured.Keys
 		left.work += a.workOf(measured.Keys, measured.Bytes)
@@ -173,7 +175,7 @@ func (a *Actor) measure(m *move) (long []byte, err error) {
 	} else {
 		a.mover.slowDown()
 	}
-	return long, nil
+	return key, long, nil
 }
 
 // chargeCalls notes what the calls of a committed round have added to the backlog, while writers are held back.
@@ -295,6 +297,7 @@ func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 	grown := r.scale.Bytes(moveBytes) << r.mover.pace.growth
 	budget := r.mover.survey.roundBytes(min(grown, maxMoveBytes))
 	perKey := r.scale.Bytes(keyBytes) * budget / grown
+	var copied []byte // the key whose long values were copied beforehand
 	for _, s := range r.used {
 		bytes += max(len(s.exported().Moved), perKey*s.exported().Keys)
 		for moved := range kv.MovedKeys(s.exported().Moved) {
@@ -302,6 +305,10 @@ func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 				continue
 			}
 			if len(moved.Value) == 0 {
+				if copied != nil && string(copied) != string(moved.Key) {
+					return nil, nil, fmt.Errorf("two keys that begin with %.64q have long values and equal checksums; rename one", copied)
+				}
+				copied = moved.Key
 				if err := r.completeCopy(m, moved); err != nil {
 					return nil, nil, err
 				}

@@ -60,6 +60,7 @@ func (a *Actor) runRound() {
 		a.program.SetAllowance(a.allowance)
 	}
 	a.program.SetLayout(a.layout)
+	a.program.SetLevel(a.router.Map().Level)
 	if a.router.Map().Level >= kv.AvailabilityLevel {
 		a.program.SetCounter(a.countAudience)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
@@ -134,7 +135,7 @@ func TestMemoryOfUserIsLimited(t *testing.T) {
 	addTopic := func(prefix string) func(*wire.Follow) {
 		return func(q *wire.Follow) {
 			q.Selection.After++
-			q.Selection.Changes[0].Name = fmt.Sprint(prefix, q.Selection.After, strings.Repeat("x", kv.MaxKeyBytes))
+			q.Selection.Changes[0].Name = fmt.Sprint(prefix, q.Selection.After, strings.Repeat("x", redis.MaxChannelBytes))
 		}
 	}
 	for name, grow := range map[string]func(*wire.Follow){

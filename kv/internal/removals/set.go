@@ -23,6 +23,9 @@ const (
 	clusterBytes   = 6 << 20
 )
 
+// maxKeyBytes is the longest key that is remembered exactly. A few longer keys would displace all other removals.
+const maxKeyBytes = 16 << 10
+
 // Limit returns how many bytes of recent removals each of some partitions keeps at least.
 func Limit(partitions int) int { return min(PartitionBytes, clusterBytes/partitions) }
 
@@ -55,7 +58,7 @@ func bucketOf(db uint8, key []byte) int {
 // Add records that a key was removed while it had a version. At least the newest limit bytes of removals stay exact.
 func (s *Set) Add(db uint8, key []byte, version uint64, limit int) {
 	bytes := linkBytes + headerBytes + len(key)
-	if bytes > limit {
+	if bytes > limit || len(key) > maxKeyBytes {
 		s.RaiseBucket(bucketOf(db, key), version)
 		return
 	}

@@ -45,6 +45,8 @@ type Table struct {
 	frozen   *btree.BTreeG[orderItem] // order as it was when the snapshot began, without released records; or nil
 	snapshot *Snapshot                // the snapshot for which the table is frozen, or nil
 
+	longKeys *btree.BTreeG[longKey] // see position.go; nil until there is one
+
 	unordered []newKey // see [Table.InsertInBulk]
 	stems     stems
 	ties      int  // comparisons so far in which both items had the same prefix
@@ -173,6 +175,9 @@ func (t *Table) create(key []byte) (recordID, *Record) {
 	id := t.allocate()
 	r := t.at(id)
 	r.Key = string(key)
+	if r.hasLongKey() {
+		t.addLongKey(r)
+	}
 	t.count(r, 1)
 	return id, r
 }
@@ -230,7 +235,7 @@ func (t *Table) countGrowth(r *Record, bytes int) {
 func (t *Table) count(r *Record, sign int) {
 	t.bytes += sign * r.MemoryBytes()
 	t.unstoredBytes += sign * r.unstoredBytes()
-	if t.tracked.keys.Until != "" && t.tracked.covers(r) {
+	if t.tracked.covers(r) {
 		t.tracked.count(r, sign)
 	}
 }
@@ -281,6 +286,9 @@ func (t *Table) Delete(key []byte) {
 	t.deleted++
 	r := t.at(id)
 	t.count(r, -1)
+	if r.hasLongKey() {
+		t.removeLongKey(r)
+	}
 	if t.usage != nil {
 		t.usage.remove(id, r)
 	}

@@ -1,6 +1,7 @@
 package table
 
-// A Range holds the keys from From (inclusive) to Until (exclusive). If Until is empty, it holds no keys.
+// A Range holds the keys whose positions lie between From (inclusive) and Until (exclusive): see position.go. If Until is empty, it
+// holds no keys.
 type Range struct{ From, Until string }
 
 // A tally counts the records of a range. The zero value counts nothing.
@@ -9,7 +10,12 @@ type tally struct {
 	records, bytes int
 }
 
-func (y *tally) covers(r *Record) bool { return r.Key < y.keys.Until && r.Key >= y.keys.From }
+func (y *tally) covers(r *Record) bool { return y.keys.Until != "" && y.keys.holds(r) }
+
+func (k Range) holds(r *Record) bool {
+	position := r.position()
+	return position >= k.From && position < k.Until
+}
 
 // count adds a record, or subtracts it if sign is -1.
 func (y *tally) count(r *Record, sign int) {
@@ -24,7 +30,7 @@ func (t *Table) Track(keys Range, pace func(records int)) { t.tracked = t.tallyO
 // TrackFilled is a faster [Table.Track] for a table that tracks no range yet, and has all its records from a [Filler].
 func (t *Table) TrackFilled(keys Range) {
 	t.tracked.keys = keys
-	for id := pivot + 1; id <= t.last && t.at(id).Key < keys.Until; id++ {
+	for id := pivot + 1; id <= t.last && (t.at(id).Key < keys.Until || t.longKeys != nil); id++ {
 		if r := t.at(id); t.tracked.covers(r) {
 			t.tracked.count(r, 1)
 		}
@@ -49,8 +55,8 @@ func (t *Table) tallyOf(keys Range, pace func(records int)) tally {
 		if from >= until {
 			return
 		}
-		t.Ascend(from, func(r *Record) bool {
-			if r.Key >= until {
+		t.AscendPositions(from, func(position string, r *Record) bool {
+			if position >= until {
 				return false
 			}
 			if pace != nil {

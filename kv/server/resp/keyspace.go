@@ -194,7 +194,8 @@ func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout, own sha
 		if isLong && extraKeys <= 0 {
 			isComplete = unvisited <= 0 || list.count >= count || !list.reserveMore(r.conn)
 		}
-		if cursor == 0 || result.Code != kv.OK || isComplete {
+		lacksMemory := list.bytes > kv.MaxScanBytes && !list.reserveMore(r.conn) // the pages of many partitions add up
+		if cursor == 0 || result.Code != kv.OK || isComplete || lacksMemory {
 			break
 		}
 	}

@@ -69,8 +69,8 @@ func TestUnauthenticatedConnectionsCostLittle(t *testing.T) {
 		"*11\r\n":                        "-ERR Protocol error: unauthenticated multibulk length\r\n",
 		"*2\r\n$4\r\nAUTH\r\n$16385\r\n": "-ERR Protocol error: unauthenticated bulk length\r\n",
 		"POST / HTTP/1.1\r\nAUTH secret\r\nSET a 1\r\n": "-" + noLogin + "\r\n",
-		"AUTH secret\r\nSTRLEN " + long(20_000) + "\r\n": "+OK\r\n-ERR STRLEN \"" + long(64) +
-			"\"… (20000 bytes): kv: key of 20000 bytes exceeds the limit of 16384\r\n",
+		"AUTH secret\r\n" + servertest.Encode("STRLEN", long(300_000)): "+OK\r\n-ERR STRLEN \"" + long(64) +
+			"\"… (300000 bytes): kv: key of 300000 bytes exceeds the limit of 262144\r\n",
 	} {
 		if got := servertest.Exchange(t, address, request); got != want {
 			t.Errorf("%.40q: %q, want %q", request, got, want)

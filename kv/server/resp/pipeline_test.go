@@ -136,9 +136,9 @@ func TestWithoutAMapOnlyOneSlotSharesASeries(t *testing.T) {
 func TestInvalidCommandDoesNotFailItsSeries(t *testing.T) {
 	_, address := start(t, Config{})
 	long := strings.Repeat("k", kv.MaxKeyBytes+1)
-	got := servertest.Exchange(t, address, fmt.Sprintf("INCR {t}n\nINCR {t}%s\nSET {t}s x\nINCR {t}s\nINCR {t}n\n", long))
+	got := servertest.Exchange(t, address, "INCR {t}n\n"+servertest.Encode("INCR", "{t}"+long)+"SET {t}s x\nINCR {t}s\nINCR {t}n\n")
 	parts := strings.Split(got, "\r\n")
-	if len(parts) != 6 || parts[0] != ":1" || !strings.Contains(parts[1], "16388 bytes") || parts[2] != "+OK" ||
+	if len(parts) != 6 || parts[0] != ":1" || !strings.Contains(parts[1], "262148 bytes") || parts[2] != "+OK" ||
 		parts[3] != "-"+redis.NotAnInteger || parts[4] != ":2" {
 		t.Errorf("%q", got)
 	}

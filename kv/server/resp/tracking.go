@@ -253,7 +253,7 @@ func (m *trackingMode) parse(s *Server, options [][]byte) (problem string) {
 			m.noLoop = true
 		case redis.EqualFold(option, "prefix") && len(options) > 1:
 			options = options[1:]
-			if problem = checkLengths("prefix", options[:1], kv.MaxKeyBytes); problem != "" {
+			if problem = checkLengths("prefix", options[:1], redis.MaxChannelBytes); problem != "" {
 				return problem
 			}
 			m.prefixes = append(m.prefixes, string(options[0]))

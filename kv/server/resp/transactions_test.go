@@ -64,20 +64,20 @@ func TestTransactions(t *testing.T) {
 // Each of these commands aborts its whole transaction, at a feature level without transactions across partitions.
 func TestErrorsThatAbortATransaction(t *testing.T) {
 	for command, reason := range map[string]string{
-		"FOO x":                 "ERR unknown command 'FOO', with args beginning with: 'x' ",
-		"SET {t}b":              "ERR wrong number of arguments for 'set' command",
-		"SET b 1":               crossPartition,
-		"DEL {t}b b":            crossPartition,
-		"KEYS *":                notInMulti,
-		"SCAN 0":                notInMulti,
-		"FLUSHALL":              notInMulti,
-		"CLIENT WHAT":           "ERR unknown subcommand 'WHAT'. Try CLIENT HELP.",
-		"DBSIZE":                notInMulti,
-		"CLIENT REPLY OFF":      notInMulti,
-		"GET {t}" + long(16384): fmt.Sprintf("ERR GET %q… (16387 bytes): kv: key of 16387 bytes exceeds the limit of 16384", "{t}"+long(61)),
+		"FOO x":                  "ERR unknown command 'FOO', with args beginning with: 'x' ",
+		"SET {t}b":               "ERR wrong number of arguments for 'set' command",
+		"SET b 1":                crossPartition,
+		"DEL {t}b b":             crossPartition,
+		"KEYS *":                 notInMulti,
+		"SCAN 0":                 notInMulti,
+		"FLUSHALL":               notInMulti,
+		"CLIENT WHAT":            "ERR unknown subcommand 'WHAT'. Try CLIENT HELP.",
+		"DBSIZE":                 notInMulti,
+		"CLIENT REPLY OFF":       notInMulti,
+		"GET {t}" + long(262144): fmt.Sprintf("ERR GET %q… (262147 bytes): kv: key of 262147 bytes exceeds the limit of 262144", "{t}"+long(61)),
 	} {
 		_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
-		request := "MULTI\r\nINCR {t}n\r\n" + command + "\r\nINCR {t}n\r\nEXEC\r\nEXISTS {t}n\r\n"
+		request := "MULTI\r\nINCR {t}n\r\n" + servertest.Encode(strings.Fields(command)...) + "INCR {t}n\r\nEXEC\r\nEXISTS {t}n\r\n"
 		want := "+OK\r\n+QUEUED\r\n-" + reason + "\r\n+QUEUED\r\n-" + execAborted + reason + "\r\n:0\r\n"
 		if got := servertest.Exchange(t, address, request); got != want {
 			t.Errorf("%.40s: %q, want %q", command, got, want)

@@ -82,7 +82,7 @@ func spoilWatch(c, other *driver.Client, key string) {
 		return
 	}
 	if c.Rand.IntN(10) == 0 {
-		const maxKeyBytes = 16 << 10
+		const maxKeyBytes = 256 << 10
 		watch = driver.Read("WATCH", strings.Repeat("k", maxKeyBytes+1)).MayFail()
 	}
 	cause := "its WATCH had failed"

@@ -136,7 +136,7 @@ var storeReplies = []expectation{
 	{"SCAN 0 COUNT x", "-ERR value is not an integer or out of range"},
 	{"SCAN 0 junk 1", "-ERR syntax error"},
 	{`SCAN 0 MATCH ""`, "*[$0 *[]]"},
-	{"STRLEN " + strings.Repeat("k", 16<<10+1), "-ERR …16384…"},
+	{"STRLEN " + strings.Repeat("k", 256<<10+1), "-ERR …262144…"},
 	{"KEYS " + strings.Repeat("k", 1<<10+1), "-ERR …1024…"},
 	{"EVAL_RO return(1) -1", "-ERR Number of keys can't be negative"},
 	{"EVAL_RO return(1) 1", "-ERR Number of keys can't be greater than number of args"},

@@ -1,0 +1,50 @@
+package wire
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/raft/field"
+)
+
+func batchWithLongName() FeedBatch {
+	channel := notify.KeyChannel(15, strings.Repeat("k", kv.MaxKeyBytes))
+	return FeedBatch{Events: []kv.Event{
+		{Kind: kv.Published, Name: "before", Payload: []byte("1")},
+		{Kind: kv.Published, Name: channel, Payload: []byte("set"), Notification: true},
+		{Kind: kv.Published, Name: "after", Payload: []byte("2")},
+	}}
+}
+
+func TestABatchCarriesLongNames(t *testing.T) {
+	for _, lost := range []bool{false, true} {
+		m := batchWithLongName()
+		m.NotificationsLost = lost
+		if got, err := DecodeFeedBatch(m.AppendTo(nil)); err != nil || !reflect.DeepEqual(got, m) {
+			t.Errorf("got %v, lost=%t, %v", got, got.NotificationsLost, err)
+		}
+	}
+}
+
+// The decoder of 75285d0 skips the fields above 28, and rejects the whole batch for a name above 16,400 bytes.
+func TestEarlierReleasesLearnThatTheyHaveLostALongName(t *testing.T) {
+	var names []string
+	kinds, lost := 0, false
+	for d := field.NewReader(batchWithLongName().AppendTo(nil)); d.Next(); {
+		switch d.Number {
+		case 11:
+			kinds++
+		case 12:
+			names = append(names, string(d.Bytes()))
+		case 20:
+			lost = d.Bool()
+		}
+	}
+	if !lost || kinds != 2 || !slices.Equal(names, []string{"before", "after"}) {
+		t.Errorf("they see %d events with the names %.20q, lost=%t", kinds, names, lost)
+	}
+}
