@@ -13,8 +13,6 @@ import (
 // scriptBytesPerStep converts the bytes that a script's commands copy into steps.
 const scriptBytesPerStep = 64
 
-var scriptKeyTooLong = fmt.Sprintf("ERR key exceeds the limit of %d bytes", MaxKeyBytes)
-
 // Call implements [lua.Host].
 func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	s, w := r.store, &r.room.rendered
@@ -90,8 +88,8 @@ func (r *scriptRun) evaluate(row *redis.Command, args [][]byte, w *reply.Writer)
 	s, o := r.store, &r.room.call[0]
 	*o = Op{Kind: Do, Args: args, DB: r.db, RESP3: w.RESP3}
 	for key := range row.Keys.In(args) {
-		if len(key) > MaxKeyBytes {
-			w.Error(scriptKeyTooLong)
+		if s.isKeyTooLong(key) {
+			w.Error(s.keyTooLongError())
 			return w.Buf
 		}
 		if o.Key == nil {
@@ -118,8 +116,8 @@ func (r *scriptRun) reachAnyKey(row *redis.Command, args [][]byte) (problem stri
 	if r.op.Rules != "" && !r.room.rules.decode(r.op.Rules).AllowsAnyKey(row, args) {
 		return "ERR BY and GET options of SORT denied due to insufficient ACL permissions: they need access to all keys"
 	}
-	if slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > MaxKeyBytes }) {
-		return scriptKeyTooLong
+	if slices.ContainsFunc(args, r.store.isKeyTooLong) {
+		return r.store.keyTooLongError()
 	}
 	r.mustOwnMatches(nil)
 	r.store.env.AnyKey = true
@@ -239,10 +237,11 @@ func blocksOnStreams(row *redis.Command, args [][]byte) bool {
 // mustOwn ends the script if a key belongs to another partition, or is locked.
 func (r *scriptRun) mustOwn(key []byte) {
 	r.charge(len(key) / 8)
-	if !r.store.place.owns(key) {
+	owned, locked := r.store.placeOf(key)
+	if !owned {
 		panic(scriptAbort{Elsewhere, fmt.Sprintf(scriptElsewhere, fmt.Sprintf("the key %+.16q", key))})
 	}
-	if r.store.locks.holds(key) {
+	if locked {
 		r.awaitRelease()
 	}
 }
@@ -260,8 +259,9 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 	s, room := r.store, r.room
 	SetDB(ops, r.db)
 	for i := range ops {
-		if ops[i].validate() != nil { // everything else was checked with the arguments
-			return scriptKeyTooLong
+		needsLevel := s.maxKeyBytes() < MaxKeyBytes && ops[i].HasLongKey()
+		if needsLevel || ops[i].validate() != nil { // everything else was checked with the arguments
+			return s.keyTooLongError()
 		}
 	}
 	if s.predates(ops) {
