@@ -317,7 +317,7 @@ func (w *replyWriter) overflow() {
 }
 
 // noteInput gives a client that has sent some bytes more room for its unread replies.
-func (w *replyWriter) noteInput(bytes int, _ time.Time) {
+func (w *replyWriter) noteInput(bytes int) {
 	if w.backlog.active.Load() {
 		w.backlog.credit.Add(int64(bytes))
 	}

@@ -206,7 +206,7 @@ func (c *conn) receive() error {
 		if n > 0 {
 			return err
 		}
-		waitsForReply := !c.queue.empty() && c.incoming.bytes == 0 && !c.unauthenticated
+		waitsForReply := !c.queue.empty() && !c.unauthenticated
 		if !errors.Is(err, os.ErrDeadlineExceeded) || !(waitsForReply || admitted || c.wasInterruptedByDrain(err)) {
 			return err
 		}
@@ -243,7 +243,7 @@ func (c *conn) readSocket(b []byte) (int, error) {
 		c.server.sampleRates(now)
 		c.server.received.Add(uint64(n))
 		c.account.pace.movedBytes.Add(int64(n))
-		c.replies.noteInput(n, now)
+		c.replies.noteInput(n)
 		c.adaptReceiving(n)
 	}
 	return n, err
@@ -263,22 +263,17 @@ func (c *conn) receivesMore() bool {
 // interruptRead makes reads of a socket fail, including a read in progress, until the next deadline is set.
 func interruptRead(socket net.Conn) { _ = socket.SetReadDeadline(time.Unix(1, 0)) }
 
-// setReadDeadline sets the deadline of the next read. That is the login deadline, or the time limit for sending a command
-// for which memory is reserved.
+// setReadDeadline sets the deadline of the next read. Only a client that has to log in has a deadline.
 func (c *conn) setReadDeadline() error {
 	if c.unauthenticated && !c.isGuest() {
 		c.hasDeadline = true
 		return c.socket.SetReadDeadline(c.loginDeadline)
 	}
-	if c.incoming.bytes == 0 {
-		if !c.hasDeadline {
-			return nil
-		}
-		c.hasDeadline = false
-		return c.socket.SetReadDeadline(time.Time{})
+	if !c.hasDeadline {
+		return nil
 	}
-	c.hasDeadline = true
-	return c.socket.SetReadDeadline(time.Now().Add(c.server.config.WriteTimeout))
+	c.hasDeadline = false
+	return c.socket.SetReadDeadline(time.Time{})
 }
 
 // receiveError ends the connection after a read error. A client that has not logged in gets an error reply if it took

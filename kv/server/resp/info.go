@@ -178,7 +178,9 @@ func infoStats(b *strings.Builder, c *conn) {
 	fmt.Fprintf(b, "total_direct_reads:%d\r\n", s.directReads.sinceReset())
 	fmt.Fprintf(b, "keyspace_hits:%d\r\n", s.hits.sinceReset())
 	fmt.Fprintf(b, "keyspace_misses:%d\r\n", s.misses.sinceReset())
-	fmt.Fprintf(b, "client_output_buffer_limit_disconnections:%d\r\n", s.slowClients.sinceReset())
+	unread := s.closes[unreadMessages].sinceReset() + s.closes[unreadReplies].sinceReset()
+	fmt.Fprintf(b, "client_output_buffer_limit_disconnections:%d\r\n", unread)
+	fmt.Fprintf(b, "evicted_clients:%d\r\n", s.closes[memoryNeeded].sinceReset())
 	infoTotals(b, c)
 	infoHub(b, c)
 }

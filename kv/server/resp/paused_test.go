@@ -61,7 +61,8 @@ func expectNext(t *testing.T, c net.Conn, want string) {
 	t.Helper()
 	_ = c.SetReadDeadline(time.Now().Add(time.Minute))
 	got := make([]byte, len(want))
-	if n, err := io.ReadFull(c, got); string(got) != want {
+	n, err := io.ReadFull(c, got)
+	if string(got) != want {
 		t.Fatalf("%d of %d bytes have arrived, beginning with %.100q: %v", n, len(want), got[:n], err)
 	}
 }
@@ -70,6 +71,8 @@ func TestPausedClientContinues(t *testing.T) {
 	value := strings.Repeat("v", 300_000)
 	set, pings := servertest.Encode("SET", "k", value), strings.Repeat("PING\r\n", 50_000)
 	for _, test := range []struct{ name, before, after, want string }{
+		{"in a long command", set[:200_000], set[200_000:], "+OK\r\n"},
+		{"in a long transaction", "MULTI\r\n" + set, "EXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n"},
 		{"before a long reply", "GET k\r\n", "PING\r\n", bulkString(value) + "+PONG\r\n"},
 		{"before the replies of a pipeline", pings, "GET k\r\n", strings.Repeat("+PONG\r\n", 50_000) + bulkString(value)},
 		{"with commands behind a blocked command", "BLPOP q 0\r\n" + pings, "", popped + strings.Repeat("+PONG\r\n", 50_000)},

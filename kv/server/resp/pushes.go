@@ -198,7 +198,6 @@ func (c *conn) push(p push) bool {
 		behind := q.unsent + q.kept
 		q.closed = true
 		q.mu.Unlock()
-		s.slowClients.Add(1)
 		c.disconnect(unreadMessages, "bytes", behind)
 		return false
 	}

@@ -247,7 +247,6 @@ type Server struct {
 	monitors    monitorList
 	subscribers atomic.Int64 // connections
 	trackers    atomic.Int64 // connections with tracking on
-	slowClients counter      // closed because they did not read their pushes
 	lostClients counter      // closed because they may have missed a message
 
 	closes      [closeReasonCount]closeCounter

@@ -246,8 +246,7 @@ func (c *counter) sinceReset() uint64 {
 // CONFIG RESETSTAT
 func configResetStat(r *request) {
 	s := r.conn.server
-	for _, c := range []*counter{&s.accepted, &s.rejected, &s.commands, &s.received, &s.sent, &s.hits, &s.misses, &s.directReads,
-		&s.slowClients} {
+	for _, c := range []*counter{&s.accepted, &s.rejected, &s.commands, &s.received, &s.sent, &s.hits, &s.misses, &s.directReads} {
 		c.atReset.Store(c.Load())
 	}
 	for reason := range closeReasonCount {
