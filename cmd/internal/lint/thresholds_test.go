@@ -21,7 +21,7 @@ var serverPackages = []string{
 // unscaled lists the thresholds that raft/scale does not reduce, by reason.
 var unscaled = map[string]string{
 	"commands or connections beyond it are refused": `
-		kv.MaxCommandBytes kv.MaxKeyBytes kv.MaxLargeArgs kv.MaxLargeCommandBytes kv.MaxLargeOps kv.MaxLargeReplyBytes
+		kv.MaxCommandBytes kv.MaxLargeArgs kv.MaxLargeCommandBytes kv.MaxLargeOps kv.MaxLargeReplyBytes
 		kv.MaxLargeValueBytes kv.MaxOps kv.MaxPatternBytes kv.MaxSessionWindow kv.MaxSessions kv.maxAttachedBytes
 		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls
 		coordinator.maxRoundSteps coordinator.minAttempts coordinator.maxUploadBytes node.maxAskers peer.MaxBodyBytes
@@ -72,7 +72,7 @@ func TestThresholdsAreScaledOrListed(t *testing.T) {
 			}
 		}
 	}
-	if !scaled["router.maxBatchOps"] || !compared["kv.MaxKeyBytes"] {
+	if !scaled["router.maxBatchOps"] || !compared["kv.MaxPatternBytes"] {
 		t.Fatal("the search misses known thresholds")
 	}
 	listed := strings.Fields(strings.Join(slices.Collect(maps.Values(unscaled)), " "))
