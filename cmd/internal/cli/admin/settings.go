@@ -35,6 +35,9 @@ replication factor, the cluster adds or drops replicas in the background. It is 
 interrupt or repeat the command. Raise the factor before you add the nodes for it, so that
 the cluster does not spread its data over more partitions first.
 
+All Sentinel names lead to the same keys, so FLUSHDB under one name erases the keys of the
+others. Give applications that had separate masters different database numbers.
+
 With the directory placement "matched", the directory group tolerates as many failed nodes
 as the partitions, and the loss of the same zones. New clusters have it. Upgraded clusters
 stay "fixed", because --wait in earlier releases expects that placement and may never end.
@@ -120,6 +123,10 @@ Only command-line flags change settings. Their environment variables are ignored
 				if refusal := directory.SwitchMaster.CheckLevel(r.cluster.Map().Level); refusal != nil {
 					return refusal
 				}
+			}
+			if len(s.MasterNames()) > 1 {
+				fmt.Fprintln(r.errs, "understudy: warning: all Sentinel names lead to the same keys, so FLUSHDB under one name erases "+
+					"the keys of the others. Give applications that had separate masters different database numbers")
 			}
 			if s.Directory != 0 {
 				if _, err := r.requireLevel(ctx, "--directory-placement", kv.FidelityLevel); err != nil {

@@ -37,7 +37,7 @@ func startNode(t *testing.T, config server.LocalConfig) (address string) {
 func TestSettingsAreRestored(t *testing.T) {
 	t.Parallel()
 	c, backup := startArchivedCluster(t, 1), filepath.Join(t.TempDir(), "backup.rdb")
-	expectOutput(t, c.address, "settings --sentinel-names one,two", cli.ExitOK, "one,two")
+	expectOutput(t, c.address, "settings --sentinel-names one,two", cli.ExitOK, "one,two", "warning: all Sentinel names lead to the same keys")
 	expectOutput(t, c.address, "settings --eviction-policy allkeys-lru --eviction-prefix cache:", cli.ExitOK, "allkeys-lru")
 	expectOutput(t, c.address, "settings --redeliver-prefix queue:*", cli.ExitOK, "add --redeliver on")
 	expectOutput(t, c.address, "settings --redeliver on --redeliver-databases 16", cli.ExitUsage, "list numbers from 0 to 15")
