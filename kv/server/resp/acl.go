@@ -175,8 +175,7 @@ func aclGenPass(r *request) {
 // otherSubcommands are Redis subcommands that neither the table nor the refusals name.
 var otherSubcommands = strings.Fields(`cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports
 	cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|flushslots cluster|getkeysinslot cluster|links
-	cluster|myshardid cluster|replicas cluster|saveconfig cluster|set-config-epoch cluster|slaves
-	latency|doctor latency|graph script|debug`)
+	cluster|myshardid cluster|saveconfig cluster|set-config-epoch latency|doctor latency|graph script|debug`)
 
 // inCatalog implements [acl.Catalog]. It includes the Redis commands that are refused here, so that rules written for
 // Redis are accepted.

@@ -56,7 +56,8 @@ func echo(r *request) { r.out.Bulk(r.args[1]) }
 
 // READONLY keeps reads from being redirected. It does not weaken them, because the port determines their consistency.
 func readOnly(r *request) {
-	r.conn.options.readonly = true
+	c := r.conn
+	c.options.readonly, c.options.atStandby = true, c.atStandby(c.server.config.Store.Map())
 	r.out.OK()
 }
 

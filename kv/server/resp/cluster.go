@@ -165,8 +165,7 @@ func clusterSlots(r *request) {
 	if !ok {
 		return
 	}
-	ports := r.conn.server.replicaPorts(m)
-	list := r.conn.listedRanges(m, ports)
+	list := r.conn.listedRanges(m, pairReplicas(m))
 	w := &r.out
 	w.Array(len(list))
 	for _, s := range list {
@@ -175,7 +174,9 @@ func clusterSlots(r *request) {
 		w.Integer(int64(s.last))
 		r.encodeSlotNode(s.master.ID, s.master.Redis, nodeName(s.master.ID))
 		for _, id := range s.replicas {
-			r.encodeSlotNode(id, ports[id].Replica, replicaName(id))
+			member, _ := m.Member(id)
+			address, name := asReplica(member)
+			r.encodeSlotNode(id, address, name)
 		}
 	}
 }
@@ -192,17 +193,16 @@ func (r *request) encodeSlotNode(id ring.NodeID, address, name string) {
 
 // CLUSTER SHARDS
 //
-// A shard is a node with all slots that it leads, which may be none, and the replica ports of the nodes that hold
-// any of them. Libraries allow only one shard for each master.
+// A shard is a node with all slots that it leads, which may be none, and the replicas that CLUSTER SLOTS lists for
+// them. Libraries allow only one shard for each master.
 func clusterShards(r *request) {
 	m, ok := r.requireMap()
 	if !ok {
 		return
 	}
-	led := rangesByLeader(m)
-	ports := r.conn.server.replicaPorts(m)
-	shared := sharedSlots(r.conn.listedRanges(m, ports))
-	members := slices.DeleteFunc(slices.Clone(m.Members), func(m ring.Member) bool { return m.Redis == "" })
+	led, masters := rangesByLeader(m), pairReplicas(m)
+	shared := sharedSlots(r.conn.listedRanges(m, masters))
+	members := slices.DeleteFunc(slices.Clone(m.Members), func(m ring.Member) bool { return m.Redis == "" || masters.isStandby(m) })
 	w := &r.out
 	w.Array(len(members))
 	for _, member := range members {
@@ -218,7 +218,9 @@ func clusterShards(r *request) {
 		w.Array(1 + len(shared[member.ID]))
 		r.encodeShardNode(member, member.Redis, nodeName(member.ID), "master")
 		for _, id := range slices.Sorted(maps.Keys(shared[member.ID])) {
-			r.encodeShardNode(ports[id], ports[id].Replica, replicaName(id), "replica")
+			replica, _ := m.Member(id)
+			address, name := asReplica(replica)
+			r.encodeShardNode(replica, address, name, "replica")
 		}
 	}
 }
@@ -252,35 +254,19 @@ func (r *request) encodeShardNode(member ring.Member, address, name, role string
 
 // CLUSTER NODES
 //
-// Every node is a master, with the slots that it leads. Its replica port has a line of its own.
+// Every node but a standby is a master, with the slots that it leads. A replica port has a line of its own.
 func clusterNodes(r *request) {
 	m, ok := r.requireMap()
 	if !ok {
 		return
 	}
-	led := rangesByLeader(m)
-	masters, self := mastersOfReplicas(m), r.conn.server.config.Self
-	myself := nodeName(self)
-	if _, listed := masters[self]; listed {
-		myself = r.conn.serverName()
-	}
+	c, led, masters := r.conn, rangesByLeader(m), r.conn.clusterPairing(m)
 	var b strings.Builder
-	describe := func(member ring.Member, address, name, flags, master string) {
-		host, port := r.conn.endpoint(member.ID, address)
-		_, peerPort, _ := net.SplitHostPort(member.Address)
-		link := "connected"
-		if name == myself {
-			flags = "myself," + flags
-		} else if member.Down {
-			flags, link = flags+",fail", "disconnected"
-		}
-		if member.Address == "" && member.Redis == "" {
-			flags += ",noaddr"
-		}
-		fmt.Fprintf(&b, "%s %s:%s@%d %s %s 0 0 %d %s", name, host, port, portNumber(peerPort), flags, master, m.Epoch, link)
-	}
 	for _, member := range m.Members {
-		describe(member, member.Redis, nodeName(member.ID), "master", "-")
+		if masters.isStandby(member) {
+			continue
+		}
+		b.WriteString(c.nodeLine(m, member, member.Redis, nodeName(member.ID), "master", "-"))
 		for _, slots := range led[member.ID] {
 			b.WriteString(" " + slots.String())
 		}
@@ -288,11 +274,60 @@ func clusterNodes(r *request) {
 	}
 	for _, member := range m.Members {
 		if master, listed := masters[member.ID]; listed {
-			describe(member, member.Replica, replicaName(member.ID), "slave", nodeName(master.ID))
-			b.WriteByte('\n')
+			b.WriteString(c.replicaLine(m, member, master) + "\n")
 		}
 	}
 	r.out.Verbatim(b.String())
+}
+
+// CLUSTER REPLICAS node-id, CLUSTER SLAVES node-id
+func clusterReplicas(r *request) {
+	m, ok := r.requireMap()
+	if !ok {
+		return
+	}
+	masters, asked := r.conn.clusterPairing(m), string(r.args[2])
+	var lines []string
+	for _, member := range m.Members {
+		master, listed := masters[member.ID]
+		if _, name := asReplica(member); listed && name == asked {
+			r.fail("ERR The specified node is not a master")
+			return
+		}
+		if listed && nodeName(master.ID) == asked {
+			lines = append(lines, r.conn.replicaLine(m, member, master))
+		}
+	}
+	if !slices.ContainsFunc(m.Members, func(member ring.Member) bool { return nodeName(member.ID) == asked }) {
+		r.fail(fmt.Sprintf("ERR Unknown node %.128s", asked))
+		return
+	}
+	writeTexts(&r.out, lines...)
+}
+
+func (c *conn) replicaLine(m wire.ClusterMap, member, master ring.Member) string {
+	address, name := asReplica(member)
+	return c.nodeLine(m, member, address, name, "slave", nodeName(master.ID))
+}
+
+// nodeLine returns a line of CLUSTER NODES, without the slots.
+func (c *conn) nodeLine(m wire.ClusterMap, member ring.Member, address, name, flags, master string) string {
+	host, port := c.endpoint(member.ID, address)
+	_, peerPort, _ := net.SplitHostPort(member.Address)
+	myself := nodeName(member.ID)
+	if member.Replica != "" {
+		myself = c.serverName()
+	}
+	link := "connected"
+	if member.ID == c.server.config.Self && name == myself {
+		flags = "myself," + flags
+	} else if member.Down {
+		flags, link = flags+",fail", "disconnected"
+	}
+	if member.Address == "" && member.Redis == "" {
+		flags += ",noaddr"
+	}
+	return fmt.Sprintf("%s %s:%s@%d %s %s 0 0 %d %s", name, host, port, portNumber(peerPort), flags, master, m.Epoch, link)
 }
 
 func (s slotRange) String() string {
@@ -329,6 +364,12 @@ func clusterInfo(r *request) {
 	if m.Partitions() == 0 {
 		assigned = 0
 	}
+	known, masters := len(m.Members), r.conn.clusterPairing(m) // the lines of CLUSTER NODES
+	for _, member := range m.Members {
+		if _, listed := masters[member.ID]; listed && member.Replica != "" {
+			known++
+		}
+	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster_enabled:1\r\n")
 	fmt.Fprintf(&b, "cluster_state:%s\r\n", state)
@@ -336,7 +377,7 @@ func clusterInfo(r *request) {
 	fmt.Fprintf(&b, "cluster_slots_ok:%d\r\n", led)
 	fmt.Fprintf(&b, "cluster_slots_pfail:%d\r\n", assigned-led)
 	fmt.Fprintf(&b, "cluster_slots_fail:0\r\n")
-	fmt.Fprintf(&b, "cluster_known_nodes:%d\r\n", len(m.Members))
+	fmt.Fprintf(&b, "cluster_known_nodes:%d\r\n", known)
 	fmt.Fprintf(&b, "cluster_size:%d\r\n", len(leading))
 	fmt.Fprintf(&b, "cluster_current_epoch:%d\r\n", m.Epoch)
 	fmt.Fprintf(&b, "cluster_my_epoch:%d\r\n", m.Epoch)
@@ -351,5 +392,12 @@ func clusterMyID(r *request) { r.out.Text(r.conn.serverName()) }
 
 // CLUSTER MYSHARDID
 //
-// A shard is a node with the slots that it leads, so it has the ID of the node.
-func clusterMyShardID(r *request) { r.out.Text(nodeName(r.conn.server.config.Self)) }
+// A shard is a node with the slots that it leads, so it has the ID of that node. A standby belongs to its master's shard.
+func clusterMyShardID(r *request) {
+	c := r.conn
+	master := c.server.config.Self
+	if m := c.server.config.Store.Map(); c.atStandby(m) {
+		master = c.shardMaster(m)
+	}
+	r.out.Text(nodeName(master))
+}

@@ -42,10 +42,9 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 		return ""
 	}
 	seen := c.server.leaders.record(m)
-	isServedHere := leader.ID == c.server.config.Self
-	if c.atReplicaPort() {
-		isReplicaRead := c.options.readonly && !spec.Is(redis.Write)
-		isServedHere = isReplicaRead && (leader.ID == c.shardMaster(m) || c.server.isolated.Load())
+	isServedHere := leader.ID == c.server.config.Self && !c.atReplicaPort()
+	if isReplicaRead := c.options.readonly && !spec.Is(redis.Write); isReplicaRead && !isServedHere && c.isStrict() {
+		isServedHere = leader.ID == c.shardMaster(m) || (c.atReplicaPort() && c.server.isolated.Load())
 	}
 	if isServedHere || seen.changes[m.Partition(slot)].isRecent() {
 		return ""
@@ -97,11 +96,11 @@ func (s *Server) hasJustRedirected() bool {
 type leaderHistory struct{ newest atomic.Pointer[leadersSeen] }
 
 type leadersSeen struct {
-	stamp             raft.Stamp // of the map
-	epoch             uint64
-	leaders           []ring.NodeID
-	changes           []leaderChange // zero if no change was seen
-	mastersOfReplicas func() map[ring.NodeID]ring.Member
+	stamp   raft.Stamp // of the map
+	epoch   uint64
+	leaders []ring.NodeID
+	changes []leaderChange // zero if no change was seen
+	pairing func() pairing
 }
 
 type leaderChange struct {
@@ -126,7 +125,7 @@ func (h *leaderHistory) record(m wire.ClusterMap) *leadersSeen {
 func nextLeadersSeen(before *leadersSeen, m wire.ClusterMap) *leadersSeen {
 	seen := &leadersSeen{
 		stamp: m.Stamp, epoch: m.Epoch, leaders: m.Leaders, changes: make([]leaderChange, len(m.Leaders)),
-		mastersOfReplicas: sync.OnceValue(func() map[ring.NodeID]ring.Member { return mastersOfReplicas(m) }),
+		pairing: sync.OnceValue(func() pairing { return pairReplicas(m) }),
 	}
 	for i, leader := range m.Leaders {
 		switch {

@@ -90,20 +90,23 @@ func TestEachNodeHasOneRole(t *testing.T) {
 	node := func(id int) string {
 		return fmt.Sprintf("*4\r\n$8\r\n10.0.0.%d\r\n:7000\r\n$40\r\n%040x\r\n*0\r\n", id, id)
 	}
-	want := "*2\r\n*3\r\n:0\r\n:12287\r\n" + node(1) + "*3\r\n:12288\r\n:16383\r\n" + node(3)
+	want := "*2\r\n*4\r\n:0\r\n:12287\r\n" + node(1) + node(2) + "*3\r\n:12288\r\n:16383\r\n" + node(3)
 	if got := servertest.Exchange(t, address, "CLUSTER SLOTS\r\n"); got != want {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}
 	f.mu.Lock()
 	f.nodes.Leaders = []ring.NodeID{1, 3, 1, 3}
 	f.mu.Unlock()
-	shard := func(id int, slots string) string {
-		return fmt.Sprintf("%%2\r\n$5\r\nslots\r\n%s$5\r\nnodes\r\n*1\r\n"+
+	server := func(id int, role string) string {
+		return fmt.Sprintf(
 			"%%7\r\n$2\r\nid\r\n$40\r\n%040x\r\n$4\r\nport\r\n:7000\r\n$2\r\nip\r\n$8\r\n10.0.0.%d\r\n$8\r\nendpoint\r\n$8\r\n10.0.0.%d\r\n"+
-			"$4\r\nrole\r\n$6\r\nmaster\r\n$18\r\nreplication-offset\r\n:0\r\n$6\r\nhealth\r\n$6\r\nonline\r\n", slots, id, id, id)
+				"$4\r\nrole\r\n$%d\r\n%s\r\n$18\r\nreplication-offset\r\n:0\r\n$6\r\nhealth\r\n$6\r\nonline\r\n", id, id, id, len(role), role)
 	}
-	want = "*3\r\n" + shard(1, "*4\r\n:0\r\n:4095\r\n:8192\r\n:12287\r\n") + shard(2, "*0\r\n") +
-		shard(3, "*4\r\n:4096\r\n:8191\r\n:12288\r\n:16383\r\n")
+	shard := func(slots string, servers ...string) string {
+		return fmt.Sprintf("%%2\r\n$5\r\nslots\r\n%s$5\r\nnodes\r\n*%d\r\n%s", slots, len(servers), strings.Join(servers, ""))
+	}
+	want = "*2\r\n" + shard("*4\r\n:0\r\n:4095\r\n:8192\r\n:12287\r\n", server(1, "master"), server(2, "replica")) +
+		shard("*4\r\n:4096\r\n:8191\r\n:12288\r\n:16383\r\n", server(3, "master"))
 	if got := servertest.Exchange(t, address, "HELLO 3\r\nCLUSTER SHARDS\r\n"); !strings.HasSuffix(got, want) {
 		t.Errorf("got  %q\nwant %q", got, want)
 	}

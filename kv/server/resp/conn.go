@@ -71,12 +71,14 @@ type conn struct {
 	monitoring    atomic.Bool
 	address       atomic.Pointer[string] // see remoteAddr
 	lastWrite     *command               // the last command that may have written
+	commandBefore *command               // the last command that differs from lastCommand
 }
 
 // clientOptions are the options that a client has set on its connection.
 type clientOptions struct {
 	resp3       bool // protocol version 3 instead of 2
 	readonly    bool // reads need not go to the leader, so they are never answered MOVED
+	atStandby   bool // the node was a standby when the client sent READONLY
 	asking      bool // the next command is not answered MOVED either
 	noReplies   bool
 	wantsFile   bool // SYNC is for redis-cli --rdb, not for a replica

@@ -51,7 +51,8 @@ type tipRow struct{ tip, commands string }
 
 // commandTips tell cluster libraries where to send a command, and how to combine the replies.
 var commandTips = []tipRow{
-	{"nondeterministic_output", `client|info client|list cluster|info cluster|myshardid cluster|nodes cluster|shards cluster|slots dump
+	{"nondeterministic_output", `client|info client|list cluster|info cluster|myshardid cluster|nodes cluster|shards cluster|slots
+		cluster|replicas cluster|slaves dump
 		function|stats hpttl hrandfield hscan httl info lastsave latency|histogram latency|history latency|latest memory|malloc-stats memory|stats
 		object|encoding object|freq object|idletime object|refcount pttl randomkey scan slowlog|get slowlog|len spop srandmember sscan time ttl
 		xadd xautoclaim xclaim xinfo|consumers xpending xtrim zrandmember zscan`},

@@ -17,7 +17,7 @@
 // # The replica port
 //
 // A connection that [Server.ServeReplica] accepts is a session of the client, so any replica
-// answers its reads. The cluster commands list these ports as replicas (see replica.go).
+// answers its reads. The cluster commands list these ports as replicas (see cluster_replicas.go).
 //
 // # The standalone port
 //

@@ -37,6 +37,12 @@ func (c *conn) infoReport(sections [][]byte) string {
 			b.WriteString("\r\n")
 		}
 		b.WriteString("# " + section.title + "\r\n")
+		if section.name == "replication" {
+			if special, isSpecial := c.specialReplication(sections); isSpecial {
+				c.writeReplication(&b, special)
+				continue
+			}
+		}
 		section.write(&b, c)
 	}
 	return b.String()

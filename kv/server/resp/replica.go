@@ -2,12 +2,9 @@ package resp
 
 import (
 	"fmt"
-	"maps"
 	"net"
-	"slices"
 
 	"github.com/understudy-kv/understudy/kv/router"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -49,97 +46,4 @@ func (c *conn) serverName() string {
 		return sentinelName(c.server.config.Self)
 	}
 	return nodeName(c.server.config.Self)
-}
-
-// replicaPorts returns the members whose replica ports clients should use, by ID. The map cannot mark nodes as down
-// once a majority is lost, which is when these ports matter most, so nodes that this node does not hear are left out.
-func (s *Server) replicaPorts(m wire.ClusterMap) map[ring.NodeID]ring.Member {
-	ports := map[ring.NodeID]ring.Member{}
-	for _, member := range m.Members {
-		if member.Replica != "" && !member.Down {
-			ports[member.ID] = member
-		}
-	}
-	for _, h := range s.config.Hearings() {
-		if h.Silent {
-			delete(ports, ring.NodeID(h.Node))
-		}
-	}
-	return ports
-}
-
-// replicasOf returns the nodes that are listed as the replicas of a partition, in the order of their IDs. Without a
-// leader, the node that stands in as master is among them, because only its replica port can answer.
-func replicasOf(m wire.ClusterMap, p int, ports map[ring.NodeID]ring.Member) (ids []ring.NodeID) {
-	first, _ := m.SlotsOf(p)
-	leader, led := leaderOf(m, first)
-	for _, id := range m.Owners[p] {
-		if _, open := ports[id]; open && !(led && id == leader.ID) {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
-}
-
-// listedRanges returns the slots with those of the given replica ports that the connection should use. In strict mode, a replica
-// port is listed under only one master, because libraries assume that a scan of it covers all slots for which it is listed.
-func (c *conn) listedRanges(m wire.ClusterMap, ports map[ring.NodeID]ring.Member) []slotRange {
-	seen := c.server.leaders.record(m)
-	return slotRanges(m, func(p int) []ring.NodeID {
-		first, _ := m.SlotsOf(p)
-		leader, led := leaderOf(m, first)
-		if !c.isStrict() || !led {
-			return replicasOf(m, p, ports)
-		}
-		followsOther := func(id ring.NodeID) bool { return seen.mastersOfReplicas()[id].ID != leader.ID }
-		return slices.DeleteFunc(slices.Sorted(maps.Keys(ports)), followsOther)
-	})
-}
-
-// sharedSlots counts for each master how many of its slots each replica port holds.
-func sharedSlots(ranges []slotRange) map[ring.NodeID]map[ring.NodeID]int {
-	shared := map[ring.NodeID]map[ring.NodeID]int{}
-	for _, s := range ranges {
-		if shared[s.master.ID] == nil {
-			shared[s.master.ID] = map[ring.NodeID]int{}
-		}
-		for _, id := range s.replicas {
-			shared[s.master.ID][id] += int(s.last-s.first) + 1
-		}
-	}
-	return shared
-}
-
-// mastersOfReplicas chooses one master for each replica port, as CLUSTER NODES requires. The masters take turns
-// picking the port that holds most of their slots, so that each gets a replica if there are enough.
-func mastersOfReplicas(m wire.ClusterMap) map[ring.NodeID]ring.Member {
-	ports := map[ring.NodeID]ring.Member{}
-	for _, member := range m.Members {
-		if member.Replica != "" {
-			ports[member.ID] = member
-		}
-	}
-	shared := sharedSlots(slotRanges(m, func(p int) []ring.NodeID { return replicasOf(m, p, ports) }))
-	masters := map[ring.NodeID]ring.Member{}
-	for len(shared) > 0 && len(ports) > 0 {
-		for i, master := range m.Members {
-			held, leads := shared[master.ID]
-			if !leads {
-				continue
-			}
-			var best ring.NodeID
-			for j := range m.Members { // ties go to the next node, so that three nodes form a cycle
-				id := m.Members[(i+1+j)%len(m.Members)].ID
-				if _, free := ports[id]; free && (best == 0 || held[id] > held[best]) {
-					best = id
-				}
-			}
-			if best != 0 {
-				masters[best] = master
-				delete(ports, best)
-			}
-		}
-	}
-	return masters
 }

@@ -1,110 +1,146 @@
 package resp
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// ROLE and INFO present the cluster as one master with replicas, which monitoring tools expect. All offsets are zero, because each
-// partition has its own log.
+// ROLE and INFO give a cluster connection the roles of CLUSTER NODES. To other connections they present the cluster as one master
+// with replicas, which monitoring tools expect. Clients pass the number of replicas to WAIT, so it never exceeds what WAIT can count.
+// All offsets are zero, because each partition has its own log.
 
-// followsSentinelMaster reports whether a node's replica port names the Sentinel master as its master.
-func (v sentinelView) followsSentinelMaster(m ring.Member) bool {
-	return m.Sentinel != "" && v.Master.ID != 0 && !v.hidesReplicas
+// A replication is a port's place among masters and replicas.
+type replication struct {
+	isReplica bool
+	master    hostPort   // of a replica; zero if it is unknown
+	replicas  []hostPort // of a master; only those that are up
 }
 
-// masterOfReplicaPort returns the master that the Sentinels name. Without them, it returns the master that CLUSTER NODES names.
-func (c *conn) masterOfReplicaPort() (host, port string, known bool) {
-	v := c.server.sentinel.view()
-	if self, _ := v.Member(v.Self); v.followsSentinelMaster(self) {
-		host, port = c.endpoint(v.Master.ID, v.Master.Standalone)
-		return host, port, true
-	}
-	master, known := mastersOfReplicas(v.ClusterMap)[v.Self]
-	if known {
-		host, port = c.endpoint(master.ID, master.Redis)
-	}
-	return host, port, known
+type hostPort struct{ host, port string }
+
+func (c *conn) hostPortOf(id ring.NodeID, address string) hostPort {
+	host, port := c.endpoint(id, address)
+	return hostPort{host, port}
 }
 
-// connectedReplicas returns the other nodes that are up, if this node is the Sentinel master. Without such a master, the leader of
-// partition 0 stands for it. Other nodes report none, so that a sum over all nodes counts each replica once.
-func (c *conn) connectedReplicas() []ring.Member {
+func (c *conn) replication() replication {
 	v := c.server.sentinel.view()
+	self, _ := v.Member(v.Self)
+	isSentinelReplica := self.Sentinel != "" && v.Master.ID != 0
+	var r replication
+	switch {
+	case c.followsRedirects() && !c.hidesCluster():
+		r = c.clusterReplication(v)
+	case !c.atReplicaPort():
+		r = c.singleMasterReplication(v)
+	case isSentinelReplica:
+		r = replication{isReplica: true, master: c.hostPortOf(v.Master.ID, v.Master.Standalone)}
+	default:
+		r = c.clusterReplication(v)
+	}
+	r.replicas = r.replicas[:min(len(r.replicas), max(runningReplicas(v.Map), 0))]
+	return r
+}
+
+func (c *conn) clusterReplication(v sentinelView) (r replication) {
+	masters := pairReplicas(v.ClusterMap)
+	if master, follows := c.followedMaster(v.ClusterMap, masters); follows {
+		return replication{isReplica: true, master: c.hostPortOf(master.ID, master.Redis)}
+	}
+	if c.atReplicaPort() {
+		return replication{isReplica: true}
+	}
+	for _, m := range v.Members {
+		if masters[m.ID].ID == v.Self && v.healthOf(m) == up {
+			address, _ := asReplica(m)
+			r.replicas = append(r.replicas, c.hostPortOf(m.ID, address))
+		}
+	}
+	return r
+}
+
+// singleMasterReplication lists the other nodes, if this node is the Sentinel master. Without such a master, the leader of
+// partition 0 stands for it. Other nodes list none, so that a sum over all nodes counts each replica once. The nodes that hold
+// partition 0 come first.
+func (c *conn) singleMasterReplication(v sentinelView) replication {
 	master := v.Master.ID
 	if master == 0 && len(v.Leaders) > 0 {
-		master = ring.NodeID(v.Leaders[0])
+		master = v.Leaders[0]
 	}
-	if master != v.Self || c.atReplicaPort() {
-		return nil
+	if master != v.Self || v.Partitions() == 0 {
+		return replication{}
 	}
-	return slices.DeleteFunc(slices.Clone(v.Members), func(m ring.Member) bool { return m.ID == v.Self || v.healthOf(m) != up })
+	var owners, others []hostPort
+	for _, m := range v.Members {
+		switch {
+		case m.ID == v.Self || v.healthOf(m) != up:
+		case v.Owns(m.ID, 0) && !m.LeftBehind:
+			owners = append(owners, c.followerEndpoint(m))
+		default:
+			others = append(others, c.followerEndpoint(m))
+		}
+	}
+	return replication{replicas: append(owners, others...)}
 }
 
-// listedReplicas returns those of the connected replicas whose addresses a client may follow. Clients such as Nchan require each
-// address to answer as a replica of this server, in the same mode. A replica port reports a cluster to a new connection, so a
-// standalone port lists none.
-func (c *conn) listedReplicas(connected []ring.Member) []ring.Member {
-	if c.hidesCluster() || len(connected) == 0 {
-		return nil
+// followerEndpoint returns a node's replica port if the Sentinels would list it, and otherwise the port of the connection's kind.
+func (c *conn) followerEndpoint(m ring.Member) hostPort {
+	switch {
+	case m.Replica != "" && !c.server.config.StrictCluster:
+		return c.hostPortOf(m.ID, m.Replica)
+	case c.hidesCluster():
+		return c.hostPortOf(m.ID, cmp.Or(m.Standalone, m.Redis))
 	}
-	v := c.server.sentinel.view()
-	masters := mastersOfReplicas(v.ClusterMap)
-	return slices.DeleteFunc(connected, func(m ring.Member) bool { return masters[m.ID].ID != v.Self || v.followsSentinelMaster(m) })
+	return c.hostPortOf(m.ID, cmp.Or(m.Redis, m.Standalone))
 }
 
 // ROLE
 func role(r *request) {
-	c, w := r.conn, &r.out
-	if !c.atReplicaPort() {
-		replicas := c.listedReplicas(c.connectedReplicas())
+	own, w := r.conn.replication(), &r.out
+	if !own.isReplica {
 		w.Array(3)
 		w.Text("master")
 		w.Integer(0)
-		w.Array(len(replicas))
-		for _, m := range replicas {
-			host, port := c.endpoint(m.ID, m.Replica)
-			writeTexts(w, host, port, "0")
+		w.Array(len(own.replicas))
+		for _, replica := range own.replicas {
+			writeTexts(w, replica.host, replica.port, "0")
 		}
 		return
 	}
-	host, portText, known := c.masterOfReplicaPort()
-	port, _ := strconv.Atoi(portText)
-	state := "connect"
-	if known {
-		state = "connected"
+	state := "connected"
+	if own.master == (hostPort{}) {
+		state = "connect"
 	}
 	w.Array(5)
 	w.Text("slave")
-	w.Text(host)
-	w.Count(port)
+	w.Text(own.master.host)
+	w.Integer(portNumber(own.master.port))
 	w.Text(state)
 	w.Integer(0)
 }
 
-func infoReplication(b *strings.Builder, c *conn) {
-	if c.atReplicaPort() {
+func infoReplication(b *strings.Builder, c *conn) { c.writeReplication(b, c.replication()) }
+
+func (c *conn) writeReplication(b *strings.Builder, r replication) {
+	if r.isReplica {
 		fmt.Fprintf(b, "role:slave\r\n")
-		if host, port, known := c.masterOfReplicaPort(); known {
+		if r.master != (hostPort{}) {
 			link := "up"
 			if c.server.isolated.Load() {
 				link = "down"
 			}
-			fmt.Fprintf(b, "master_host:%s\r\nmaster_port:%s\r\nmaster_link_status:%s\r\n", host, port, link)
+			fmt.Fprintf(b, "master_host:%s\r\nmaster_port:%s\r\nmaster_link_status:%s\r\n", r.master.host, r.master.port, link)
 		}
 		fmt.Fprintf(b, "slave_read_only:0\r\n")
 	} else {
 		fmt.Fprintf(b, "role:master\r\n")
 	}
-	replicas := c.connectedReplicas()
-	fmt.Fprintf(b, "connected_slaves:%d\r\n", len(replicas))
-	for i, m := range c.listedReplicas(replicas) {
-		host, port := c.endpoint(m.ID, m.Replica)
-		fmt.Fprintf(b, "slave%d:ip=%s,port=%s,state=online,offset=0,lag=0\r\n", i, host, port)
+	fmt.Fprintf(b, "connected_slaves:%d\r\n", len(r.replicas))
+	for i, replica := range r.replicas {
+		fmt.Fprintf(b, "slave%d:ip=%s,port=%s,state=online,offset=0,lag=0\r\n", i, replica.host, replica.port)
 	}
 	fmt.Fprintf(b, "master_failover_state:no-failover\r\n")
 	fmt.Fprintf(b, "master_repl_offset:0\r\n")

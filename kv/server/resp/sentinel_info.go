@@ -78,6 +78,6 @@ func infoSentinel(b *strings.Builder, c *conn) {
 	host, port := c.endpoint(v.Master.ID, v.Master.Standalone)
 	for i, name := range names {
 		fmt.Fprintf(b, "master%d:name=%s,status=%s,address=%s:%s,slaves=%d,sentinels=%d\r\n",
-			i, name, status, host, port, len(v.replicas()), len(v.otherSentinels(c.port))+1)
+			i, name, status, host, port, v.countReplicas(), len(v.otherSentinels(c.port))+1)
 	}
 }

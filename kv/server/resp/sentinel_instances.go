@@ -46,8 +46,8 @@ func (v sentinelView) healthOf(m ring.Member) health {
 	return up
 }
 
-// replicas returns the replica ports, without the master's unless it is the only one. Other standalone ports cannot stand
-// in for them, because libraries check the role.
+// replicas returns the replica ports, without the master's unless it is the only one. Nodes that hold data are preferred.
+// Other standalone ports cannot stand in for replica ports, because libraries check the role.
 func (v sentinelView) replicas() (list []instance) {
 	for _, m := range v.Members {
 		if m.Replica != "" && !v.hidesReplicas {
@@ -57,8 +57,19 @@ func (v sentinelView) replicas() (list []instance) {
 	if len(list) == 1 {
 		return list
 	}
-	return slices.DeleteFunc(list, func(i instance) bool { return i.node == v.Master.ID })
+	list = slices.DeleteFunc(list, func(i instance) bool { return i.node == v.Master.ID })
+	if holding := slices.DeleteFunc(slices.Clone(list), v.holdsNothing); len(holding) > 0 {
+		return holding
+	}
+	return list
 }
+
+func (v sentinelView) holdsNothing(i instance) bool {
+	return !slices.ContainsFunc(v.Owners, func(owners []ring.NodeID) bool { return slices.Contains(owners, i.node) })
+}
+
+// countReplicas includes the replicas that have no port to list, as Sentinel includes those with "replica-announced no".
+func (v sentinelView) countReplicas() int { return max(len(v.replicas()), followerCount(v.Map)) }
 
 // otherSentinels returns the ports of one kind that the other nodes have.
 func (v sentinelView) otherSentinels(port portKind) (list []instance) {
@@ -166,7 +177,7 @@ func (r *request) describeInstance(v sentinelView, i instance, masterName string
 	case "master":
 		f.duration("role-reported-time", time.Since(v.masterSince))
 		f.text("config-epoch", strconv.FormatUint(v.Epoch, 10))
-		f.number("num-slaves", len(v.replicas()))
+		f.number("num-slaves", v.countReplicas())
 		f.number("num-other-sentinels", len(v.otherSentinels(r.conn.port)))
 		f.number("quorum", v.quorum())
 		f.duration("failover-timeout", handoverTimeout)

@@ -54,7 +54,7 @@ func TestSentinelPortNeedsALoginByDefault(t *testing.T) {
 	expectParts(t, servertest.Dial(t, address),
 		askForMaster, noLogin, "SUBSCRIBE +switch-master", noLogin, "INFO", noLogin, "HELLO 3", noLoginHello,
 		"AUTH wrong", wrongPassword, "AUTH secret", "OK", askForMaster, masterHost,
-		"SENTINEL SENTINELS mymaster", "*1\r\n", "INFO sentinel", "status=ok,address=10.0.0.1:6379,slaves=0,sentinels=2")
+		"SENTINEL SENTINELS mymaster", "*1\r\n", "INFO sentinel", "status=ok,address=10.0.0.1:6379,slaves=2,sentinels=2")
 }
 
 func TestGuestsOnlyDiscoverAndListen(t *testing.T) {

@@ -23,8 +23,7 @@ type fixedSettings simtest.Settings
 
 func (s fixedSettings) Settings(plan.Plan) simtest.Settings { return simtest.Settings(s) }
 
-// inClusterMode runs a test on calm clusters with one partition, and with more nodes than replicas.
-func inClusterMode(t *testing.T, strict bool, test func(t *testing.T, c *simtest.Cluster)) {
+func writeCalmScenario(t *testing.T, shape string) (file string) {
 	const scenario = `name: shards
 claim: Cluster clients see a Redis Cluster.
 duration: 1m
@@ -34,14 +33,19 @@ workload: {clients: 1, keys: 4, pause: 200ms, reads: 0.4}
 network: {latency: 1ms}
 disk: {sync: 500us}
 `
+	file = filepath.Join(t.TempDir(), "shards.yaml")
+	if err := os.WriteFile(file, fmt.Appendf(nil, scenario, shape), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return file
+}
+
+// inClusterMode runs a test on calm clusters with one partition, and with more nodes than replicas.
+func inClusterMode(t *testing.T, strict bool, test func(t *testing.T, c *simtest.Cluster)) {
 	for _, shape := range []string{"nodes: 3, partitions: 1", "nodes: 6, partitions: 8"} {
 		t.Run(fmt.Sprint(shape, ", strict: ", strict), func(t *testing.T) {
-			file := filepath.Join(t.TempDir(), "shards.yaml")
-			if err := os.WriteFile(file, fmt.Appendf(nil, scenario, shape), 0o600); err != nil {
-				t.Fatal(err)
-			}
 			// Only a scaled cluster lists its replica ports.
-			config := simtest.Config{Scenario: file, Seeds: 1, Scaled: true, Tuner: fixedSettings{StrictCluster: strict}}
+			config := simtest.Config{Scenario: writeCalmScenario(t, shape), Seeds: 1, Scaled: true, Tuner: fixedSettings{StrictCluster: strict}}
 			simtest.Run(t, config, func(t *testing.T, c *simtest.Cluster) {
 				time.Sleep(15 * time.Second) // until the leaders are in place
 				test(t, c)
@@ -180,6 +184,34 @@ func TestSimulatedStrictSubscribersCountOnce(t *testing.T) {
 			conn.Do("MULTI")
 			conn.Do("PUBLISH", "c", "m")
 			conn.Expect("EXEC", "*1\r\n"+receivers)
+		}
+	})
+}
+
+// Socket.IO with ioredis, and valkey-glide, add up the subscribers of all servers in CLUSTER SLOTS.
+func TestSimulatedStandbysAddNoSubscribers(t *testing.T) {
+	simtest.Run(t, simtest.Config{Scenario: writeCalmScenario(t, "nodes: 3, partitions: 1"), Seeds: 1}, func(t *testing.T, c *simtest.Cluster) {
+		time.Sleep(15 * time.Second) // until the leader is in place
+		dialSimulatedConn(t, c, c.Addresses()[0]).Do("SUBSCRIBE", "c")
+		servers := dialSimulatedConn(t, c, c.Addresses()[0]).Do("CLUSTER", "SLOTS").Items[0].Items[2:]
+		if len(servers) != 3 {
+			t.Fatalf("CLUSTER SLOTS lists %d servers", len(servers))
+		}
+		for i, server := range servers {
+			address, ownCount := fmt.Sprintf("%s:%s", server.Items[0].Text, server.Items[1].Text), 0
+			if i == 0 {
+				ownCount = 1
+			}
+			expectCount := func(setup string, want int) {
+				conn := dialSimulatedConn(t, c, address)
+				conn.DoInline(setup)
+				conn.Expect("PUBSUB NUMSUB c", fmt.Sprintf("*2\r\n$1\r\nc\r\n:%d\r\n", want))
+			}
+			expectCount("PING", 1)
+			expectCount("READONLY", ownCount)
+			expectCount("CLIENT SETINFO LIB-NAME GlideJS", 1) // its client for a single server
+			expectCount("CLIENT SETNAME glide_management_connection", 1)
+			expectCount("CLIENT SETINFO LIB-NAME GlideJS", ownCount)
 		}
 	})
 }

@@ -21,10 +21,10 @@ func (c *conn) isStrict() bool {
 	return c.server.config.StrictCluster && (c.port == redisPort || c.port == replicaPort)
 }
 
-// shardMaster returns the node whose slots the connection's port serves, or zero.
+// shardMaster returns the node whose slots the connection's port serves, as their master or as a replica.
 func (c *conn) shardMaster(m wire.ClusterMap) ring.NodeID {
-	if c.port == replicaPort {
-		return c.server.leaders.record(m).mastersOfReplicas()[c.server.config.Self].ID
+	if master, follows := c.followedMaster(m, c.server.leaders.record(m).pairing()); follows {
+		return master.ID
 	}
 	return c.server.config.Self
 }
@@ -32,12 +32,16 @@ func (c *conn) shardMaster(m wire.ClusterMap) ring.NodeID {
 // A shard says for each partition whether a port answers for its slots. The nil shard is the whole cluster.
 type shard []bool
 
-// shard returns the slots that the connection's commands about all keys cover.
+// shard returns the slots that the connection's commands about all keys cover. A standby covers its master's slots only after
+// READONLY. A client that still takes it for a master would otherwise count those keys twice.
 func (c *conn) shard(m wire.ClusterMap) shard {
 	if !c.isStrict() || m.Partitions() == 0 {
 		return nil
 	}
 	s, own := make(shard, m.Partitions()), c.shardMaster(m)
+	if !c.atReplicaPort() && !c.options.readonly {
+		own = c.server.config.Self
+	}
 	for p := range s {
 		master, known := masterOf(m, p)
 		s[p] = known && master.ID == own

@@ -62,10 +62,10 @@ func (r *request) locateShardChannels() (problem string) {
 	return c.redirect(at.slot, r.spec)
 }
 
-// hasSlots reports whether the connection's port serves any slot.
+// hasSlots reports whether the connection's port serves any slot, other than as a standby.
 func (c *conn) hasSlots() bool {
 	m := c.server.config.Store.Map()
-	return slices.Contains(m.Leaders, c.shardMaster(m))
+	return !c.atStandby(m) && slices.Contains(m.Leaders, c.shardMaster(m))
 }
 
 // isForeignEvent reports whether a message is a keyspace notification that another shard delivers. Nodes learn of a new leader at

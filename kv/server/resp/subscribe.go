@@ -374,6 +374,9 @@ func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok boo
 	if c.isStrict() {
 		question.Only = c.countsSubscriber
 	}
+	if c.addsToWholeCount() {
+		question.Local, question.Only = true, func(pubsub.Receiver) bool { return false }
+	}
 	return c.awaitAnswer(question)
 }
 

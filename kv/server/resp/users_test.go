@@ -254,7 +254,8 @@ func TestTheNodesPasswordStillProtectsTheDefaultUser(t *testing.T) {
 
 func TestRoleAndWaitAOF(t *testing.T) {
 	play(t, []row{
-		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*0\r\n", ""},
+		{"ROLE", "*3\r\n$6\r\nmaster\r\n:0\r\n*2\r\n*3\r\n$8\r\n10.0.0.2\r\n$4\r\n7000\r\n$1\r\n0\r\n" +
+			"*3\r\n$8\r\n10.0.0.3\r\n$4\r\n7000\r\n$1\r\n0\r\n", ""},
 		{"WAITAOF 1 5 0", "*2\r\n:1\r\n:1\r\n", ""},
 		{"WAITAOF 2 0 0", "-ERR value is out of range, value must between 0 and 1\r\n", ""},
 		{"WAITAOF 0 -1 0", "-ERR value is out of range, must be positive\r\n", ""},

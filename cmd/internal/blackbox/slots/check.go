@@ -152,9 +152,10 @@ type slotView struct {
 	// isStrict is set in strict mode, where every replica port has one master, which may be on its own node.
 	isStrict bool
 	maps     []slotMap
-	// replicas has the listed replica ports, once for each reply of CLUSTER SLOTS and SHARDS.
+	// replicas has the listed replicas, once for each reply of CLUSTER SLOTS and SHARDS.
 	replicas [][]slotReplica
 	ports    []slotPort // the Redis port and the replica port
+	counts   replicaCounts
 	// redirects has, for each key, the nodes to which some commands were redirected. A command that was not redirected
 	// is recorded with the node's own address.
 	redirects map[string][]string
@@ -163,7 +164,7 @@ type slotView struct {
 // A slotPort has the replies of one port to CLUSTER NODES, INFO, MYID and MYSHARDID.
 type slotPort struct{ nodes, info, id, shard string }
 
-// A slotReplica is a replica port that holds some slots of a master.
+// A slotReplica is a port that holds some slots of a master.
 type slotReplica struct{ master, replica string }
 
 func sortedReplicas(list []slotReplica) []slotReplica {
@@ -215,12 +216,18 @@ func slotDisagreement(views []slotView, keys []string) string {
 		}
 	}
 	for _, r := range first.replicas[0] {
-		if !slices.ContainsFunc(views, func(v slotView) bool { return v.ReplicaAddress == r.replica && (v.Address != r.master || v.isStrict) }) {
-			return fmt.Sprintf("the replica %s of %s is not the replica port of another running node", r.replica, r.master)
+		isPortOf := func(v slotView) bool {
+			return (v.Address == r.replica || v.ReplicaAddress == r.replica) && (v.Address != r.master || v.isStrict)
+		}
+		if !slices.ContainsFunc(views, isPortOf) {
+			return fmt.Sprintf("the replica %s of %s is not a port of another running node", r.replica, r.master)
+		}
+		if slices.ContainsFunc(first.maps[0], func(s slotRange) bool { return s.master == r.replica }) {
+			return fmt.Sprintf("%s is both a master and a replica", r.replica)
 		}
 	}
 	for _, view := range views {
-		if problem := cmp.Or(view.differenceTo(first, keys), view.problemOfPorts(len(first.replicas[0]) > 0)); problem != "" {
+		if problem := cmp.Or(view.differenceTo(first, keys), view.problemOfPorts(views), view.problemOfCounts()); problem != "" {
 			return view.Address + " " + problem
 		}
 	}
@@ -251,19 +258,30 @@ func (v slotView) differenceTo(first slotView, keys []string) string {
 }
 
 // problemOfPorts checks how the ports describe themselves. A cluster need not list its replica ports.
-func (v slotView) problemOfPorts(listsReplicas bool) string {
+func (v slotView) problemOfPorts(views []slotView) string {
+	listsReplicaPorts, master := false, v
+	for _, r := range v.replicas[0] {
+		for _, other := range views {
+			listsReplicaPorts = listsReplicaPorts || other.ReplicaAddress == r.replica
+			if r.replica == v.Address && r.master == other.Address {
+				master = other
+			}
+		}
+	}
 	for i, port := range v.ports {
 		address, role := v.Address, "master -"
 		if i > 0 {
 			address, role = v.ReplicaAddress, "slave 0" // the ID of its master follows
+		} else if master.Address != v.Address {
+			role = "slave " + master.ports[0].id
 		}
 		ownLine := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(port.id+" "+address) + `@\d+ myself,` + role)
 		switch {
 		case !strings.Contains(port.info, "cluster_state:ok") || !strings.Contains(port.info, "cluster_slots_pfail:0\r"):
 			return "reports failing slots in CLUSTER INFO"
-		case port.shard != v.ports[0].id:
-			return fmt.Sprintf("has the ID %s, but the shard ID %s", v.ports[0].id, port.shard)
-		case (i == 0 || listsReplicas) && !ownLine.MatchString(port.nodes):
+		case (i == 0 || listsReplicaPorts) && port.shard != master.ports[0].id:
+			return fmt.Sprintf("belongs to the shard of %s, but has the shard ID %s", master.ports[0].id, port.shard)
+		case (i == 0 || listsReplicaPorts) && !ownLine.MatchString(port.nodes):
 			return fmt.Sprintf("does not list its port %s with the ID %s as itself: %q", address, port.id, port.nodes)
 		}
 	}

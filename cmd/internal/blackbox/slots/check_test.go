@@ -85,12 +85,14 @@ func TestSlotViewsAreChecked(t *testing.T) {
 			Node: driver.Node{Address: name + ":1", ReplicaAddress: name + ":2"},
 			maps: []slotMap{{{0, 16383, "a:1"}}}, replicas: [][]slotReplica{{{"a:1", "b:2"}}},
 			redirects: map[string][]string{"foo": {"a:1"}},
+			counts:    replicaCounts{reported: []reportedCount{{"INFO", 1}, {"ROLE", 1}}, awaited: 1},
 			ports: []slotPort{
 				{"01 " + name + ":1@3 myself,master - 0", info, "01", "01"},
 				{"11 " + name + ":2@3 myself,slave 02 0", info, "11", "01"},
 			},
 		}
 	}
+	listStandby := func(a, b *slotView) { a.replicas[0][0].replica, b.replicas[0][0].replica = "b:1", "b:1" }
 	for _, test := range []struct {
 		name   string
 		change func(a, b *slotView)
@@ -103,6 +105,14 @@ func TestSlotViewsAreChecked(t *testing.T) {
 		{"different replicas", func(_, b *slotView) { b.replicas[0] = nil }, SlotsConverge},
 		{"no redirect", func(_, b *slotView) { b.redirects["foo"][0] = "b:1" }, SlotsConverge},
 		{"failing slots", func(_, b *slotView) { b.ports[0].info = "cluster_state:fail" }, SlotsConverge},
+		{"standby", func(a, b *slotView) {
+			listStandby(a, b)
+			b.ports[0].nodes = "01 b:1@3 myself,slave 01 0"
+		}, ""},
+		{"standby that calls itself a master", listStandby, SlotsConverge},
+		{"no address besides the master", func(a, b *slotView) { a.replicas[0], b.replicas[0] = nil, nil }, SlotsConverge},
+		{"different counts", func(a, _ *slotView) { a.counts.reported[1].replicas = 0 }, SlotsConverge},
+		{"more replicas than WAIT counts", func(a, _ *slotView) { a.counts.awaited = 0 }, SlotsConverge},
 		{"another shard", func(_, b *slotView) { b.ports[1].shard = "11" }, SlotsConverge},
 		{"replica port with its node's ID", func(_, b *slotView) { b.ports[1].id = "01" }, SlotsConverge},
 	} {

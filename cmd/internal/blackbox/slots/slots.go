@@ -1,6 +1,6 @@
 // Package slots is the workload for cluster connections, whose clients behave like cluster libraries. They append to
 // lists with package appends, and a redirected append counts as refused. The checks of redirects and slot maps are in
-// check.go, and the checks of the strict cluster mode in sums.go.
+// check.go and counts.go, and the checks of the strict cluster mode in sums.go.
 package slots
 
 import (
@@ -258,6 +258,7 @@ func surveySlots(surveyor *driver.Client, keys []string) (views []slotView) {
 		replica := surveyor.NewClient(driver.Options{Steady: true, Address: func() string { return node.ReplicaAddress }})
 		view := slotView{Node: node, isStatic: surveyor.Conditions.Static, isStrict: surveyor.Conditions.StrictCluster, redirects: map[string][]string{}}
 		if view.readMaps(master) && view.readMaps(replica) {
+			view.counts = readReplicaCounts(master, view.ports[0])
 			view.readRedirects(master, replica, keys)
 			views = append(views, view)
 		}
