@@ -15,13 +15,15 @@ import (
 
 // ChangeLibrariesOp returns the [ChangeLibraries] of a subcommand.
 func ChangeLibrariesOp(c functions.Change) Op {
-	return Op{Kind: ChangeLibraries, Limit: int(c.Action), Offset: int64(c.Policy), Value: c.Argument, KeepTTL: c.Repeatable}
+	return Op{Kind: ChangeLibraries, Limit: int(c.Action), Offset: int64(c.Policy), Value: c.Argument, KeepTTL: c.Repeatable, Until: c.Room}
 }
 
 // libraryChange is the inverse of [ChangeLibrariesOp]. Numbers that are out of range give an invalid change.
 func (o *Op) libraryChange() functions.Change {
 	action, policy := min(uint64(o.Limit), 255), min(uint64(o.Offset), 255)
-	return functions.Change{Action: functions.Action(action), Policy: functions.Policy(policy), Argument: o.Value, Repeatable: o.KeepTTL}
+	return functions.Change{
+		Action: functions.Action(action), Policy: functions.Policy(policy), Argument: o.Value, Repeatable: o.KeepTTL, Room: o.Until,
+	}
 }
 
 // GetLibrariesOp returns a [GetLibraries]. Without withTexts, the result has only the digest.
@@ -114,7 +116,11 @@ func (s *Store) planLibraries(o *Op) (functions.Set, Result) {
 	w, code := s.replies, OK
 	w.Buf = nil
 	s.copied(len(o.Value))
-	next, err := s.libraries.Apply(o.libraryChange(), loader.register, &w)
+	change := o.libraryChange()
+	if s.level < LimitsLevel {
+		change.Room = 0
+	}
+	next, err := s.libraries.Apply(change, loader.register, &w)
 	if err != nil {
 		code = Failed
 		w.Error(err.Error())

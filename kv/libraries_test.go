@@ -127,6 +127,21 @@ func TestFunctionsOnAFullNode(t *testing.T) {
 	}
 }
 
+func TestLibrariesGrowOnlyWithinTheirRoom(t *testing.T) {
+	load := func(version int, room int64) Op {
+		return ChangeLibrariesOp(functions.Change{Action: functions.Load, Policy: functions.Replace, Argument: versionLibrary(version), Room: room})
+	}
+	c := newClient(t)
+	c.raise(FidelityLevel)
+	c.logs("$8 versions", load(1, 1)) // a released store knows no room
+	c.raise(LimitsLevel)
+	c.logs("$8 versions", load(2, 1))
+	used := int64(c.store.MemoryBytes())
+	c.says(c.logAt(roundTime, load(10, used)).Results[0], Failed, "-OOM the libraries would take")
+	c.logs(":2", callOp("version"))
+	c.logs("$8 versions", load(10, 2*used))
+}
+
 func TestNewNamesNeedTheirLevel(t *testing.T) {
 	c := newClient(t)
 	c.raise(PacingLevel)

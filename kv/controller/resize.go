@@ -58,7 +58,11 @@ func (r *round) prepareResize() {
 		return
 	}
 	if short := ResizeShortages(r.m, count, answers); len(short) > 0 {
-		r.resizeWaits(fmt.Sprintf("node %d lacks memory or disk space: raise --max-memory, free disk space, add nodes, or delete keys", short[0].Node))
+		reason := fmt.Sprintf("node %d lacks memory or disk space: raise --max-memory, free disk space, add nodes, or delete keys", short[0].Node)
+		if libraryBytes(r.m, answers) > 0 {
+			reason += " or function libraries, of which each partition holds a copy"
+		}
+		r.resizeWaits(reason)
 		return
 	}
 	unprepared := r.unprepared(0, len(r.m.Owners))
@@ -163,8 +167,8 @@ func OldClients(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) string {
 
 // ResizeShortages returns the nodes that lack the memory or disk space for a change to count partitions, based on the
 // members' statuses. It assumes that keys are spread evenly. A node's data then grows or shrinks steadily during the
-// change, so only its final size matters, and a full node is no obstacle unless its share grows. A node that has not
-// answered counts as unlimited.
+// change, so only its final size matters, and a full node is no obstacle unless its data grows. Each new partition also
+// gets a copy of the function libraries. A node that has not answered counts as unlimited.
 func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeStatus) (list []Shortage) {
 	var total balance.Weight
 	answer := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
@@ -173,6 +177,7 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		total = total.Plus(w)
 	}
 	before, after := sharesOf(m, m.Partitions()), sharesOf(m, count)
+	libraries := float64(libraryBytes(m, answers))
 	fillable := balance.OptionalShare
 	if count > m.Partitions() {
 		// The existing groups move to their places under the new count while the keys move.
@@ -192,7 +197,11 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		if after[id] == 0 || member.LeftBehind {
 			continue
 		}
-		memory := uint64(float64(total.Memory) * after[id])
+		memory := uint64((float64(total.Memory) + libraries*float64(count-m.Partitions())) * after[id])
+		grows := after[id] > before[id]
+		if libraries > 0 {
+			grows = float64(memory) > float64(total.Memory)*before[id]
+		}
 		// A new snapshot is written before the previous one is removed, so a partition's growth counts twice.
 		largestGrowth := 1/float64(count) - 1/float64(m.Partitions())
 		share := max(after[id]-before[id], 0) + max(largestGrowth, 0)
@@ -204,9 +213,12 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		switch {
 		case status.Disk.State >= wire.DiskFull && count < m.Partitions():
 			sizes = fmt.Sprintf("the disk of node %d is full, and fewer partitions need more space", id)
-		case status.MaxMemory > 0 && after[id] > before[id] && float64(memory) > fillable*float64(status.MaxMemory):
+		case status.MaxMemory > 0 && grows && float64(memory) > fillable*float64(status.MaxMemory):
 			sizes = fmt.Sprintf("node %d would need %s, which is more than %.0f%% of its --max-memory of %s (it holds %s now)",
 				id, mebibytes(memory), 100*fillable, mebibytes(status.MaxMemory), mebibytes(status.DataBytes()))
+			if libraries > 0 {
+				sizes += ", including " + mebibytes(uint64(libraries*float64(count)*after[id])) + " for function libraries"
+			}
 		case status.Disk.Capacity > 0 && disk > status.Disk.Room:
 			sizes = fmt.Sprintf("node %d would need %s more disk space, but its volume has room for only %s",
 				id, mebibytes(disk), mebibytes(status.Disk.Room))
@@ -216,6 +228,17 @@ func ResizeShortages(m ring.Map, count int, answers map[ring.NodeID]wire.NodeSta
 		list = append(list, Shortage{Node: id, Sizes: sizes})
 	}
 	return list
+}
+
+// libraryBytes returns the memory that the function libraries take in one partition.
+func libraryBytes(m ring.Map, answers map[ring.NodeID]wire.NodeStatus) (bytes uint64) {
+	for _, id := range m.Holders(0) {
+		if member, _ := m.Member(id); !member.LeftBehind {
+			replica, _ := answers[id].Replica(0)
+			bytes = max(bytes, replica.Summary.LibraryBytes)
+		}
+	}
+	return bytes
 }
 
 // sharesOf returns the fraction of all keys that each node holds with count partitions. Existing groups stay where they

@@ -13,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
+	"github.com/understudy-kv/understudy/kv/internal/libraryroom"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -151,7 +152,7 @@ func (l *libraryCopier) copy(ctx context.Context, wanted libraryTexts, skipped m
 			if ctx.Err() != nil {
 				return ErrInterrupted
 			}
-			reason, err := l.load(wanted[name])
+			reason, err := l.load(ctx, wanted[name])
 			switch {
 			case err != nil:
 			case reason == "":
@@ -213,15 +214,18 @@ func (l *libraryCopier) read(ctx context.Context) (_ libraryTexts, obstacle stri
 }
 
 // load loads a library, or returns the reason why that is impossible.
-func (l *libraryCopier) load(text []byte) (reason string, err error) {
+func (l *libraryCopier) load(ctx context.Context, text []byte) (reason string, err error) {
 	if err := functions.CheckLength(text); err != nil {
 		return strings.TrimPrefix(err.Error(), "ERR "), nil
 	}
-	policy := functions.Replace
+	change := functions.Change{Action: functions.Load, Policy: functions.Replace, Argument: text}
 	if l.im.options.KeepExisting { // a client may have loaded its own version by now
-		policy = functions.Append
+		change.Policy = functions.Append
 	}
-	result, err := l.change(functions.Change{Action: functions.Load, Policy: policy, Argument: text})
+	if nodes, ok := l.im.options.Cluster.(libraryroom.Nodes); ok {
+		change.Room = libraryroom.Survey(ctx, l.im.options.Cluster.Map().Map, nodes)
+	}
+	result, err := l.change(change)
 	switch {
 	case err != nil || result.Code == kv.OK:
 		return "", err

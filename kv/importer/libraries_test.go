@@ -111,6 +111,14 @@ func TestLibrariesThatCannotBeLoadedAreSkipped(t *testing.T) {
 	}
 }
 
+func TestLibrariesThatDoNotFitAreSkipped(t *testing.T) {
+	t.Parallel()
+	to := startTarget(t, server.LocalConfig{MaxMemory: 8 << 20})
+	file := fileWithLibraries(t, padded(library("a", "f", "1"), 150_000), padded(library("b", "g", "2"), 150_000))
+	requireLeftOut(t, mustImport(t, file, importer.Options{Cluster: to.client}), 1, `OOM the libraries would take`)
+	to.requireLibraries("a:1")
+}
+
 // An olderCluster reports the feature level before functions.
 type olderCluster struct{ importer.Cluster }
 

@@ -358,6 +358,8 @@ func (m *machine) Summary() message.Summary {
 	s.Evicted, s.Eviction = m.store.EvictedKeys(), m.store.ReportedEviction()
 	s.Evictable, s.EvictableBytes = uint64(m.store.EvictableKeys()), uint64(m.store.EvictableBytes())
 	s.Redelivery = m.store.ReportedRedelivery()
+	libraries := m.store.Libraries()
+	s.LibraryBytes = uint64(libraries.MemoryBytes())
 	s.Redelivered, s.Undeliverable = m.store.Redelivered()
 	if level := m.store.Level(); level > kv.FirstLevel {
 		s.Level = level

@@ -257,6 +257,14 @@ func (s NodeStatus) DataBytes() (n uint64) {
 	return n
 }
 
+// LibraryBytes returns the part of [NodeStatus.DataBytes] that holds function libraries.
+func (s NodeStatus) LibraryBytes() (n uint64) {
+	for _, r := range s.Replicas {
+		n += r.Summary.LibraryBytes
+	}
+	return n
+}
+
 // Replica returns the status of the replica of partition p, or of the directory group, if there is one.
 func (s NodeStatus) Replica(p int) (message.Status, bool) {
 	if p == ring.Directory {

@@ -68,6 +68,8 @@ type Summary struct {
 	Level uint64
 	// MemoryBytes estimates the memory that the items use.
 	MemoryBytes uint64
+	// LibraryBytes is the part of MemoryBytes that holds function libraries. Every partition has the same libraries.
+	LibraryBytes uint64
 	// Expired counts the items that have expired since this replica was loaded.
 	Expired uint64
 	// Evicted counts the items that were evicted since this replica was loaded.
@@ -145,6 +147,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 120, s.Calls)
 	b = field.AppendNumber(b, 121, s.CallRate)
 	b = field.AppendNumber(b, 122, s.Work)
+	b = field.AppendNumber(b, 130, s.Summary.LibraryBytes)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -248,6 +251,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.CallRate = d.Uint()
 		case 122:
 			s.Work = d.Uint()
+		case 130:
+			s.Summary.LibraryBytes = d.Uint()
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

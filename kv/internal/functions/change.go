@@ -20,6 +20,8 @@ type Change struct {
 	// Repeatable lets a change add a library that exists with the same text, or delete a library that was deleted recently. A cluster
 	// client sends its change to every master, but the first of them changes the whole cluster.
 	Repeatable bool
+	// Room, unless zero, is the [Set.MemoryBytes] beyond which the change may not grow the libraries.
+	Room int64
 }
 
 // An Action is a subcommand. The numbers are part of the format of the log.
@@ -73,6 +75,9 @@ func (s *Set) Apply(c Change, register Registrar, w *reply.Writer) (next Set, er
 		if next, err = s.successor(slices.Clone(libraries), s.deleted); err != nil {
 			return Set{}, err
 		}
+		if err := s.checkRoom(&next, c.Room); err != nil {
+			return Set{}, err
+		}
 		if c.Action == Load {
 			w.Text(libraries[len(libraries)-1].Name)
 			return next, nil
@@ -82,6 +87,16 @@ func (s *Set) Apply(c Change, register Registrar, w *reply.Writer) (next Set, er
 		w.OK()
 	}
 	return next, err
+}
+
+// checkRoom refuses a successor that is larger than both the set and the [Change.Room].
+func (s *Set) checkRoom(next *Set, room int64) error {
+	needed := int64(next.MemoryBytes())
+	if room == 0 || needed <= max(room, int64(s.MemoryBytes())) {
+		return nil
+	}
+	return fmt.Errorf("OOM the libraries would take %d bytes of memory in each partition, but a node has room for only %d; "+
+		"nothing happened: delete libraries or keys, or raise --max-memory or --memory-budget", needed, room)
 }
 
 // successor returns the set that takes over the given libraries. It has the next version, unless no library has changed.

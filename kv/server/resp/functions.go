@@ -2,12 +2,14 @@ package resp
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/level"
+	"github.com/understudy-kv/understudy/kv/internal/libraryroom"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -73,8 +75,13 @@ func (r *request) changeLibraries(change functions.Change) {
 	if !r.requireFunctions() {
 		return
 	}
+	config := &r.conn.server.config
+	m := config.Store.Map()
 	isClusterPort := r.conn.port == redisPort || r.conn.port == replicaPort
-	change.Repeatable = isClusterPort && r.conn.server.config.Store.Map().Placement().Span() > 1
+	change.Repeatable = isClusterPort && m.Placement().Span() > 1
+	if change.Grows() && config.Directory != nil {
+		change.Room = libraryroom.Survey(context.Background(), m.Map, config.Directory)
+	}
 	r.slow, r.call.Partition = true, router.Everywhere
 	r.op[0] = kv.ChangeLibrariesOp(change)
 	r.replyWithAll(r.op[:], func(w *reply.Writer, r *request) {

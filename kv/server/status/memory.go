@@ -24,6 +24,8 @@ type Memory struct {
 	Automatic bool  `json:"automaticLimit,omitempty"`
 	// Data is the estimated size of the keys and values.
 	Data int64 `json:"dataBytes"`
+	// Libraries is the part of Data that holds function libraries.
+	Libraries int64 `json:"libraryBytes,omitempty"`
 	// CacheLossAge is how long ago eviction has removed most of the cache, if that was in the last ten minutes.
 	CacheLossAge Seconds `json:"cacheLossAgeSeconds,omitempty"`
 }
@@ -31,10 +33,28 @@ type Memory struct {
 func newMemory(s wire.NodeStatus) Memory {
 	m := Memory{Budget: int64(s.Process.MemoryBudget), Limit: int64(s.MaxMemory), Automatic: s.Process.AutomaticLimit, Data: int64(s.DataBytes())}
 	m.Reduced, m.CacheLossAge = int64(s.Process.ReducedMemory), Seconds(s.CacheLossAge.Seconds())
+	m.Libraries = int64(s.LibraryBytes())
 	if m.Budget > 0 {
 		m.DataShare = budget.Divide(m.Budget).Data
 	}
 	return m
+}
+
+// hasLargeLibraries reports whether function libraries take at least a tenth of the node's limit or, without one, of its share for data.
+func (m Memory) hasLargeLibraries() bool {
+	return m.Libraries > 0 && m.Libraries >= cmp.Or(m.Limit, m.DataShare)/10
+}
+
+// deletionAdvice returns what to delete on a node that holds too much.
+func (m Memory) deletionAdvice() string {
+	if !m.hasLargeLibraries() {
+		return "delete keys"
+	}
+	advice := fmt.Sprintf("delete function libraries, which take %s", setup.FormatMemory(m.Libraries))
+	if m.Libraries < m.Data {
+		advice += ", delete keys"
+	}
+	return advice
 }
 
 // A memoryConcern is a reason why nodes may exceed their budgets.
@@ -79,9 +99,9 @@ var memoryConcerns = []memoryConcern{
 		// The data of a full node exceeds its limit a little.
 		func(m Memory) bool { return m.Data > m.DataShare+m.DataShare/10 },
 		func(m Memory) string {
-			return fmt.Sprintf("keys and values take %s, which is more than the %s that a memory budget of %s can hold: delete keys, add "+
+			return fmt.Sprintf("keys and values take %s, which is more than the %s that a memory budget of %s can hold: %s, add "+
 				"nodes, or restart with a budget above %s", setup.FormatMemory(m.Data), setup.FormatMemory(m.DataShare),
-				setup.FormatMemory(m.Budget), setup.FormatMemory(budget.For(m.Data)))
+				setup.FormatMemory(m.Budget), m.deletionAdvice(), setup.FormatMemory(budget.For(m.Data)))
 		},
 	},
 }
@@ -130,7 +150,7 @@ func worstFigures(nodes []Node) Memory {
 	m := nodes[0].Memory
 	for _, n := range nodes {
 		m.Limit, m.Data = max(m.Limit, n.Memory.Limit), max(m.Data, n.Memory.Data)
-		m.Reduced = min(m.Reduced, n.Memory.Reduced)
+		m.Reduced, m.Libraries = min(m.Reduced, n.Memory.Reduced), max(m.Libraries, n.Memory.Libraries)
 	}
 	return m
 }

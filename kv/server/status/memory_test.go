@@ -49,6 +49,21 @@ func TestMemoryNotes(t *testing.T) {
 	}
 }
 
+func TestAdviceForAFullNodeNamesLargeLibraries(t *testing.T) {
+	for libraries, want := range map[uint64]string{
+		1:   ": delete keys, add nodes",
+		100: ": delete function libraries, which take 100MiB, delete keys, add nodes",
+		220: ": delete function libraries, which take 220MiB, add nodes",
+	} {
+		answer := withMemory(512, 205, 220)
+		answer.Replicas[0].Summary.LibraryBytes = libraries * mib
+		n := Node{ID: 1, Full: true, Memory: newMemory(answer)}
+		if got := strings.Join(n.warnings(), "\n"); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestAutomaticLimitIsNoWarningAtALowFeatureLevel(t *testing.T) {
 	for _, automatic := range []bool{false, true} {
 		answer := withMemory(512, 100, 0)

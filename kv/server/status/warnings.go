@@ -82,7 +82,8 @@ func (n Node) warnings() (list []string) {
 		say(": %s", text)
 	}
 	if n.Full {
-		say(" has reached --max-memory, so its partitions reject writes that need more memory: delete keys, add nodes, or raise the limit")
+		say(" has reached --max-memory, so its partitions reject writes that need more memory: %s, add nodes, or raise the limit",
+			n.Memory.deletionAdvice())
 	}
 	switch {
 	case len(n.Forgotten) > 0:

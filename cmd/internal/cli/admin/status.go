@@ -155,6 +155,7 @@ func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	if slices.ContainsFunc(s.Nodes, func(n status.Node) bool { return n.StrictCluster }) {
 		fmt.Fprintf(w, "\nCluster mode: strict; ordinary Redis clients need a standalone port\n")
 	}
+	printLibraries(w, s.Nodes)
 	if e := s.Eviction; e != nil {
 		fmt.Fprintf(w, "\nEviction: %s, for %s\n", e.Policy, textCell(e.Scope))
 	}

@@ -30,6 +30,17 @@ func callsCell(n status.Node) string {
 	return fmt.Sprint(n.CallsPerSecond)
 }
 
+// printLibraries writes the memory of the function libraries, if there are any.
+func printLibraries(w io.Writer, nodes []status.Node) {
+	var most int64
+	for _, n := range nodes {
+		most = max(most, n.Memory.Libraries)
+	}
+	if most > 0 {
+		fmt.Fprintf(w, "\nFunction libraries: up to %s of a node's memory, with a copy in each partition\n", terminal.Size(most))
+	}
+}
+
 // printNodeLoads writes the calls of each node, the busiest partition that it leads, and the largest partition that it holds.
 func printNodeLoads(w io.Writer, s status.Cluster) {
 	busiest, largest := map[uint64]status.Partition{}, map[uint64]status.Partition{}

@@ -1,0 +1,71 @@
+// Package libraryroom finds out how much memory the function libraries may take. Every partition holds all libraries, so one load
+// grows a node once for each of its replicas, and no single leader can tell whether it fits.
+package libraryroom
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+const (
+	// sparedPart is the part of a node's available memory that libraries must leave, so that writes continue after a load.
+	sparedPart = 10
+	// statusTimeout is how long a load waits for one node.
+	statusTimeout = 500 * time.Millisecond
+)
+
+// Nodes answer with their status.
+type Nodes interface {
+	Status(context.Context, actors.NodeID) (wire.NodeStatus, error)
+}
+
+// Survey returns the memory that the libraries may take in each partition, for the Room of a change. It returns zero if nothing
+// limits them. A node that is failing or does not answer sets no limit.
+func Survey(ctx context.Context, m ring.Map, nodes Nodes) (room int64) {
+	if m.Level < kv.LimitsLevel {
+		return 0
+	}
+	for _, member := range m.Members {
+		replicas := countReplicas(m, member.ID)
+		if member.Failing() || replicas == 0 {
+			continue
+		}
+		asking, cancel := context.WithTimeout(ctx, statusTimeout)
+		status, err := nodes.Status(asking, actors.NodeID(member.ID))
+		cancel()
+		if err != nil || status.MaxMemory == 0 {
+			continue
+		}
+		available := availableBytes(status)
+		share := max((available-available/sparedPart)/replicas, 1)
+		if room == 0 || share < room {
+			room = share
+		}
+	}
+	return room
+}
+
+// countReplicas counts the partitions that a node holds or is receiving, including those of a pending change of the partition count.
+func countReplicas(m ring.Map, id ring.NodeID) (replicas int64) {
+	for p := range min(max(m.Span(), m.Resize.Partitions), len(m.Owners)) {
+		if slices.Contains(m.Holders(p), id) {
+			replicas++
+		}
+	}
+	return replicas
+}
+
+// availableBytes returns the part of a node's memory limit that is free, that eviction can free, or that libraries take already.
+func availableBytes(status wire.NodeStatus) int64 {
+	available := int64(status.MaxMemory)
+	for _, r := range status.Replicas {
+		available -= int64(r.Summary.MemoryBytes) - int64(r.Summary.EvictableBytes) - int64(r.Summary.LibraryBytes)
+	}
+	return available
+}
