@@ -93,6 +93,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 		Router:       s.router.Client,
 		StartDelay:   time.Since(openedAt),
 		DataBytes:    func() uint64 { return s.monitor.State().DataBytes() },
+		LibraryBytes: func() uint64 { return s.monitor.State().LibraryBytes() },
 		EvictedKeys:  func() uint64 { return s.monitor.State().EvictedKeys() },
 		ExpiredKeys:  func() uint64 { return s.monitor.State().ExpiredKeys() },
 		Loading:      func() bool { return s.monitor.State().Loading() },

@@ -218,6 +218,9 @@ func infoMemory(b *strings.Builder, c *conn) {
 		fmt.Fprintf(b, "used_memory_peak_perc:%.2f%%\r\n", 100*float64(used)/float64(peak))
 	}
 	c.server.scripts.describe(b)
+	if libraries := c.server.config.LibraryBytes; libraries != nil {
+		fmt.Fprintf(b, "used_memory_functions:%d\r\n", libraries())
+	}
 	if data := c.server.config.DataBytes; data != nil {
 		fmt.Fprintf(b, "used_memory_dataset:%d\r\n", data())
 	}

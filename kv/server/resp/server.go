@@ -70,6 +70,8 @@ type Config struct {
 	MemoryBudget int64
 	// DataBytes returns what counts towards that limit. It may be nil.
 	DataBytes func() uint64
+	// LibraryBytes returns the part of DataBytes that holds function libraries. It may be nil.
+	LibraryBytes func() uint64
 	// ExpiredKeys returns how many keys have expired in this node's replicas. It may be nil.
 	ExpiredKeys func() uint64
 	// EvictedKeys likewise returns how many keys were evicted.
