@@ -115,7 +115,8 @@ var alternatives = []struct{ names, advice string }{
 	{"auth hello", "set Config.User and Config.Password, or Config.Secret"},
 	{"select", "set Config.Database"},
 	{"wait waitaof", "every write is already on a majority of replicas when it returns"},
-	{"ping info cluster", "use Client.Status or Client.Map"},
+	{"ping", "use Client.Ping"},
+	{"info cluster", "use Client.Status or Client.Map"},
 	{"acl asking client command config echo fcall fcall_ro function latency memory monitor pfselftest pubsub quit readonly " +
 		"readwrite replconf sync lastsave lolwut module reset role sentinel slowlog swapdb time", "send it to the Redis port with a Redis client"},
 }

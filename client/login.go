@@ -40,6 +40,19 @@ func (c Config) login() (*tcp.Login, error) {
 	return tcp.NewLogin(c.User, c.Password)
 }
 
+// SetPassword replaces [Config.Password] for the client and its sessions. Open connections stay logged in, so the password
+// is first checked when the client reconnects to a node. To rotate a password without errors, add the new password to the user,
+// call SetPassword, and then remove the old password. A client that already fails with [ErrLogin] recovers within seconds.
+func (c *Client) SetPassword(password string) error {
+	if c.login == nil {
+		return errors.New("client: SetPassword needs a client with Config.User")
+	}
+	if err := c.login.SetPassword(password); err != nil {
+		return fmt.Errorf("client: %w", err)
+	}
+	return nil
+}
+
 // as names the Redis command whose permission a user needs for an operation.
 func (c *Client) as(command string, op kv.Op) kv.Op {
 	if c.isUser {

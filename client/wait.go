@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"github.com/understudy-kv/understudy/kv"
 )
 
 // redialInterval is the shortest pause between two attempts to reach a cluster that is starting.
@@ -51,11 +49,7 @@ func (c Config) redial(ctx context.Context) (*Client, error) {
 // awaitLeaders waits until every partition has answered a read, or ctx ends. At a deadline, it fails only if no partition
 // has answered, so that one lost partition does not keep programs from starting.
 func (c *Client) awaitLeaders(ctx context.Context) error {
-	calls := make([]*Call, c.Map().Placement().Span())
-	for p := range calls {
-		calls[p] = &Call{Ops: []kv.Op{c.probeOp()}, Partition: p}
-	}
-	c.router.RunAll(ctx, calls)
+	calls := c.probePartitions(ctx)
 	if slices.ContainsFunc(calls, func(call *Call) bool { return call.Err == nil }) {
 		if errors.Is(ctx.Err(), context.Canceled) {
 			return &Error{Code: Unavailable, Op: "connect", Err: context.Cause(ctx)}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -23,15 +24,36 @@ const (
 // A Login is a user's name and password. The password is sent as it is, so only TLS protects it.
 type Login struct{ user, password string }
 
+// passwords guards the password of every [Login]. They are read only during handshakes.
+var passwords sync.Mutex
+
 // NewLogin returns a login, unless the name or the password is too long.
 func NewLogin(user, password string) (*Login, error) {
-	switch {
-	case len(user) > maxUserBytes:
+	if len(user) > maxUserBytes {
 		return nil, fmt.Errorf("the user name exceeds %d bytes", maxUserBytes)
-	case len(password) > maxPasswordBytes:
-		return nil, fmt.Errorf("the password exceeds %d bytes", maxPasswordBytes)
 	}
-	return &Login{user, password}, nil
+	l := &Login{user: user}
+	if err := l.SetPassword(password); err != nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+// SetPassword replaces the password for later connections, unless it is too long. It is safe for concurrent use.
+func (l *Login) SetPassword(password string) error {
+	if len(password) > maxPasswordBytes {
+		return fmt.Errorf("the password exceeds %d bytes", maxPasswordBytes)
+	}
+	passwords.Lock()
+	defer passwords.Unlock()
+	l.password = password
+	return nil
+}
+
+func (l *Login) currentPassword() string {
+	passwords.Lock()
+	defer passwords.Unlock()
+	return l.password
 }
 
 // Format keeps the password out of logs, whatever the formatting verb.
@@ -66,7 +88,7 @@ func sendLogin(conn net.Conn, l *Login, mine, asked hello) (hello, error) {
 		return asked, nil
 	}
 	var b []byte
-	for _, text := range []string{l.user, l.password} {
+	for _, text := range []string{l.user, l.currentPassword()} {
 		b = append(binary.LittleEndian.AppendUint16(b, uint16(len(text))), text...)
 	}
 	if _, err := conn.Write(b); err != nil {
