@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 )
 
@@ -197,6 +198,8 @@ type inbox struct {
 	arrived chan struct{} // wakes one caller of Receive
 	ended   chan struct{} // closed once err is set
 	release func()
+	// gapsAfter is a stamp of partition 0. A [notify.Gap] up to that stamp is older than the subscription.
+	gapsAfter uint64
 
 	mu       sync.Mutex
 	messages []Message
@@ -209,6 +212,12 @@ func (m *Message) bytes() int { return 64 + len(m.Channel) + len(m.Payload) }
 func (b *inbox) Message(m pubsub.Message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if m.Kind == pubsub.Channel && notify.IsGapChannel(string(m.Channel)) {
+		if gap := notify.DecodeGap(m.Payload); gap.Stamp == 0 || gap.Stamp > b.gapsAfter {
+			b.end(gapError(gap.Cause))
+		}
+		return
+	}
 	if b.bytes > maxUnreceivedBytes {
 		b.end(fmt.Errorf("%w: more than %d MiB of messages were waiting to be received", ErrMessagesLost, maxUnreceivedBytes>>20))
 	}

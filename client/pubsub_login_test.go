@@ -136,13 +136,66 @@ func TestUserWatchesKeys(t *testing.T) {
 	s := startSecured(t, server.LocalConfig{})
 	c, ctx := s.allow("+psubscribe &__keyspace@0__:shop:*").connect(), soon(t)
 	must(0, s.redis.ConfigSet(ctx, "notify-keyspace-events", "KA").Err())
-	if _, err := c.WatchKeys(ctx, "*"); !errors.Is(err, client.ErrPermission) {
-		t.Error(err)
+	for _, pattern := range []string{"*", "shop*", "shop?1", "[s]hop:*", "bank:1"} {
+		if _, err := c.WatchKeys(ctx, pattern); !errors.Is(err, client.ErrPermission) {
+			t.Errorf("watching %s: %v", pattern, err)
+		}
 	}
-	w := must(c.WatchKeys(ctx, "shop:*"))
-	must(0, s.redis.MSet(ctx, "bank:1", "x", "shop:1", "x").Err())
-	if e := must(w.Receive(ctx)); e.Key != "shop:1" {
-		t.Errorf("received %+v", e)
+	for _, pattern := range []string{"shop:*", "shop:1", "shop:?", "shop:[0-9]*", `shop:\1`} {
+		w := must(c.WatchKeys(ctx, pattern))
+		must(0, s.redis.MSet(ctx, "bank:1", "x", "shop:1", "x").Err())
+		if e, err := w.Receive(ctx); e.Key != "shop:1" {
+			t.Errorf("watching %s: received %+v, %v", pattern, e, err)
+		}
+		must(0, s.operator.FlushDB(ctx))
+		if e, err := w.Receive(ctx); !errors.Is(err, client.ErrMessagesLost) {
+			t.Errorf("watching %s: after a flush, received %+v, %v", pattern, e, err)
+		}
+	}
+	w := must(c.WatchKeys(ctx, "shop:1"))
+	s.allow("+psubscribe &__keyspace@*__:shop:2*")
+	if e, err := w.Receive(ctx); !errors.Is(err, client.ErrPermission) {
+		t.Errorf("without the permission, received %+v, %v", e, err)
+	}
+	must(c.WatchKeys(ctx, "shop:23*"))
+}
+
+func TestRunningClientTakesNewPassword(t *testing.T) {
+	if testing.Short() {
+		t.Skip("restarts a node")
+	}
+	s := startSecured(t, server.LocalConfig{})
+	prepared, late, ctx := s.allow("").connect(), s.connect(), soon(t)
+	must(0, s.redis.ACLSetUser(ctx, "app", ">rotated").Err())
+	must(0, prepared.SetPassword("rotated"))
+	must(0, s.redis.ACLSetUser(ctx, "app", "<"+password).Err())
+	if prepared.SetPassword(strings.Repeat("p", 1<<20)) == nil || s.operator.SetPassword("rotated") == nil {
+		t.Error("SetPassword has accepted a password that is too long, or a client without a user")
+	}
+	must(0, s.StopNode(1))
+	must(0, s.StartNode(ctx, 1))
+	if err := prepared.Ping(ctx); err != nil {
+		t.Errorf("with the new password: %v", err)
+	}
+	err := late.Ping(ctx)
+	if !errors.Is(err, client.ErrLogin) {
+		t.Fatalf("with the old password: %v", err)
+	}
+	must(0, late.SetPassword("rotated"))
+	for errors.Is(err, client.ErrLogin) && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+		err = late.Ping(ctx)
+	}
+	if err != nil {
+		t.Errorf("after the password was corrected: %v", err)
+	}
+}
+
+func TestPingNeedsNoPermissionInAnyDatabase(t *testing.T) {
+	s := startSecured(t, server.LocalConfig{})
+	s.config.Database = 3
+	if err := s.allow("").connect().Ping(soon(t)); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/mix"
 	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -112,6 +113,11 @@ func (k *keyspace) clear(o *Op) {
 			k.replaceTable(db, k.emptyTable())
 		}
 	}
+	if o.OnlyDB {
+		k.notifyGap(o.DB, notify.Flushed)
+	} else {
+		k.notifyGaps(notify.Flushed)
+	}
 }
 
 // swap exchanges the selected database with another, including their unconfirmed elements.
@@ -123,6 +129,8 @@ func (k *keyspace) swap(other uint8) {
 	if a, b := unconfirmedTable(k.db), unconfirmedTable(other); k.hasRecords(a) || k.hasRecords(b) {
 		k.swapTables(a, b)
 	}
+	k.notifyGap(k.db, notify.Swapped)
+	k.notifyGap(other, notify.Swapped)
 }
 
 func (k *keyspace) swapTables(a, b uint8) {

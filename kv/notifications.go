@@ -68,8 +68,36 @@ func (k *keyspace) notifyIn(db uint8, event string, key []byte) {
 	if l.flags&notify.Keyevent != 0 {
 		add(e.Channels[db], bytes.Clone(key))
 	}
+	k.commitNotifications()
+}
+
+// commitNotifications commits the latest notifications, unless their changes can still be undone.
+func (k *keyspace) commitNotifications() {
+	l := &k.events
 	if !k.undoable {
 		l.commit(k.stamp, k.level)
+	}
+}
+
+// notifyGap announces a [notify.Gap] in a database. Partition 0 takes part in every round that causes one, so it announces
+// the gap for all partitions.
+func (k *keyspace) notifyGap(db uint8, cause notify.GapCause) {
+	l, isFirst := &k.events, k.place.partition == 0
+	if k.level < LimitsLevel || k.dry || !l.flags.HasKeyEvents() || (k.flushes.settling && !isFirst) {
+		return
+	}
+	gap := notify.Gap{Cause: cause}
+	if isFirst {
+		gap.Stamp = k.stamp
+	}
+	l.Messages = field.Push(l.Messages, Event{Kind: Published, Name: notify.GapChannel(db), Payload: gap.Payload(), Notification: true}, k.pacer)
+	k.commitNotifications()
+}
+
+// notifyGaps is notifyGap for all databases.
+func (k *keyspace) notifyGaps(cause notify.GapCause) {
+	for db := range uint8(Databases) {
+		k.notifyGap(db, cause)
 	}
 }
 
@@ -124,6 +152,12 @@ func (k redisKeyspace) Notify(db uint8, event string, key []byte) {
 
 // setNotifications runs a [SetNotifications]. It cannot fail, so a dry run does nothing.
 func (s *Store) setNotifications(flags notify.Flags) Result {
+	switch removed := s.events.flags &^ flags; {
+	case !flags.HasKeyEvents():
+		s.notifyGaps(notify.TurnedOff)
+	case removed.HasClass():
+		s.notifyGaps(notify.Narrowed)
+	}
 	if !s.dry {
 		s.events.flags = flags & notify.All
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
@@ -150,6 +151,9 @@ func (a *Actor) deliverToChannel(channel string, m Message) (receivers uint64) {
 	if sub := a.subscriptions[Channel].byName[channel]; sub != nil {
 		m.Kind, m.Channel = Channel, sub.bytes
 		receivers += sub.deliver(m)
+	}
+	if notify.IsGapChannel(channel) {
+		return receivers
 	}
 	for _, sub := range a.subscriptions[Pattern].list {
 		if redis.Match(sub.bytes, channel) {

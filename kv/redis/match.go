@@ -72,6 +72,51 @@ func matchSet(pattern []byte, p int, c byte) (ok bool, next int) {
 	return found != not, p
 }
 
+// Covers reports whether pattern matches every key that narrower matches. It compares them element by element, as [Match]
+// does with the bytes of a key, so it may report false for unusual pairs such as "?*" and "*?".
+func Covers(pattern, narrower []byte) bool {
+	p, n := 0, 0
+	star, resume := -1, 0
+	for n < len(narrower) {
+		if p < len(pattern) && pattern[p] == '*' {
+			star, resume = p+1, n
+			p = star
+			continue
+		}
+		if p < len(pattern) {
+			outer, inner := elementAt(pattern, p), elementAt(narrower, n)
+			if coversElement(outer, inner) {
+				p, n = p+len(outer), n+len(inner)
+				continue
+			}
+		}
+		if star < 0 {
+			return false
+		}
+		resume += len(elementAt(narrower, resume))
+		p, n = star, resume
+	}
+	return Match(pattern[p:], "")
+}
+
+// elementAt returns the pattern element that begins at p.
+func elementAt(pattern []byte, p int) []byte {
+	_, next := matchOne(pattern, p, 0)
+	return pattern[p:next]
+}
+
+// coversElement is [Covers] for single elements, of which outer is not a star.
+func coversElement(outer, inner []byte) bool {
+	switch inner[0] {
+	case '*':
+		return false
+	case '?', '[':
+		return outer[0] == '?' || string(outer) == string(inner)
+	}
+	ok, _ := matchOne(outer, 0, inner[len(inner)-1])
+	return ok
+}
+
 // MatchPrefix returns the bytes that all keys matching pattern begin with.
 func MatchPrefix(pattern []byte) string {
 	for i, c := range pattern {

@@ -58,3 +58,29 @@ func FuzzMatches(f *testing.F) {
 		}
 	})
 }
+
+func TestCovers(t *testing.T) {
+	for _, c := range []struct {
+		pattern, narrower string
+		want              bool
+	}{
+		{"a:*", "a:*", true}, {"a:*", "a:b", true}, {"a:*", "a:*b?[cd]", true}, {"a:*", "a:", true}, {"*:a:*", "0:a:b*", true},
+		{"a:*", "a*", false}, {"a:*", "a?b", false}, {"a:*", "*", false}, {"a:*", "", false}, {"a*b", "a*", false},
+		{"?", "[ab]", true}, {"?", "*", false}, {"?", `\*`, true}, {"[ab]*", "[ab]c", true}, {"[ab]", "?", false}, {"[ab]", `\a`, true},
+		{`\*`, "*", false}, {`\?`, "?", false}, {"*]", "[a]", false}, {"*a*", "[^a]", false}, {`*\**`, "a*", false},
+	} {
+		if got := Covers([]byte(c.pattern), []byte(c.narrower)); got != c.want {
+			t.Errorf("Covers(%q, %q) = %v", c.pattern, c.narrower, got)
+		}
+	}
+}
+
+func FuzzCovers(f *testing.F) {
+	f.Add([]byte("a*[b-d]?\\*"), []byte("a?*c[xy]\\*"), "abcx*")
+	f.Add([]byte("*[a-"), []byte("[a-"), "-")
+	f.Fuzz(func(t *testing.T, pattern, narrower []byte, key string) {
+		if Covers(pattern, narrower) && Match(narrower, key) && !Match(pattern, key) {
+			t.Errorf("%q covers %q, but does not match %q", pattern, narrower, key)
+		}
+	})
+}

@@ -3,6 +3,7 @@ package acl
 import (
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -11,8 +12,9 @@ var SubscribeCommands = [...]*redis.Command{
 	{Name: "subscribe", Group: "pubsub"}, {Name: "psubscribe", Group: "pubsub"}, {Name: "ssubscribe", Group: "pubsub"},
 }
 
-// A ChannelIndex decides about subscriptions as [Rules.Check] does, but tries only the rules whose literal prefix fits. It is
-// immutable.
+// A ChannelIndex decides about the subscriptions of Go clients as [Rules.Check] does, but tries only the rules whose literal
+// prefix fits. For watchers of keys, it also permits the gaps of notifications, and any pattern of notifications that is
+// narrower than one of the rules. It is immutable.
 type ChannelIndex struct {
 	open     []*Selector // the selectors that permit all channels
 	byPrefix map[string][]channelRule
@@ -46,8 +48,13 @@ func (r Rules) IndexChannels() *ChannelIndex {
 func (x *ChannelIndex) Allows(c *redis.Command, name string) bool {
 	args := [][]byte{nil, []byte(name)}
 	_, isPattern := channelsOf(c, args)
+	if !isPattern && notify.IsGapChannel(name) {
+		return true
+	}
+	mayNarrow := isPattern && notify.IsChannel(name)
 	allows := func(rule channelRule) bool {
-		return coversChannel(rule.pattern, args[1], isPattern) && rule.selector.allowsCommand(c, args)
+		covers := coversChannel(rule.pattern, args[1], isPattern) || (mayNarrow && redis.Covers(rule.pattern, args[1]))
+		return covers && rule.selector.allowsCommand(c, args)
 	}
 	for _, length := range x.lengths {
 		if length <= len(name) && slices.ContainsFunc(x.byPrefix[name[:length]], allows) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -46,7 +47,10 @@ func (s *exactSelection) has(t *topic) bool {
 func (f *feed) selects(r *follower, e *kv.Event) bool {
 	if r.exact == nil {
 		matches := func(pattern []byte) bool { return redis.Match(pattern, e.Name) }
-		return !e.Notification || r.selection.Version == 0 || slices.ContainsFunc(r.selection.Patterns, matches)
+		if !e.Notification {
+			return true
+		}
+		return !notify.IsGapChannel(e.Name) && (r.selection.Version == 0 || slices.ContainsFunc(r.selection.Patterns, matches))
 	}
 	if e.Kind == kv.OrderEnd {
 		return movesKeys(e)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
@@ -119,11 +120,15 @@ func (x *topicIndex) eachMatch(e *kv.Event, among *exactSelection, visit func(*t
 	if e.Kind == kv.ShardPublished {
 		name.Kind = wire.ShardTopic
 	}
+	isGap := notify.IsGapChannel(e.Name)
+	if isGap && !e.Notification { // any user may subscribe to this channel, so it carries nothing that a client has published
+		return
+	}
 	considers := func(t *topic) bool { return among == nil || among.has(t) }
 	if t := x.topics[name]; t != nil && considers(t) {
 		visit(t)
 	}
-	if e.Kind == kv.ShardPublished || len(x.patterns) == 0 {
+	if e.Kind == kv.ShardPublished || isGap || len(x.patterns) == 0 {
 		return
 	}
 	try := func(t *topic) {
