@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // The stores hold the function libraries, and the front end keeps no copy of them.
@@ -78,7 +79,7 @@ func (r *request) changeLibraries(change functions.Change) {
 	config := &r.conn.server.config
 	m := config.Store.Map()
 	isClusterPort := r.conn.port == redisPort || r.conn.port == replicaPort
-	change.Repeatable = isClusterPort && m.Placement().Span() > 1
+	change.Repeatable = isClusterPort && listsSeveralMasters(m)
 	if change.Grows() && config.Directory != nil {
 		change.Room = libraryroom.Survey(context.Background(), m.Map, config.Directory)
 	}
@@ -91,6 +92,21 @@ func (r *request) changeLibraries(change functions.Change) {
 			w.Error(result.ErrorText())
 		}
 	})
+}
+
+// listsSeveralMasters reports whether a cluster client may send a change to more than one node. Even with one partition, CLUSTER NODES
+// lists every node as a master that is no standby.
+func listsSeveralMasters(m wire.ClusterMap) bool {
+	if m.Placement().Span() > 1 {
+		return true
+	}
+	paired, masters := pairReplicas(m), 0
+	for _, member := range m.Members {
+		if !member.Down && !paired.isStandby(member) {
+			masters++
+		}
+	}
+	return masters > 1
 }
 
 // FUNCTION LOAD [REPLACE] function-code

@@ -124,3 +124,19 @@ func TestFunctionsKeepToTheirCallersPermissions(t *testing.T) {
 		}
 	}
 }
+
+// With replica ports, CLUSTER NODES lists every node as a master, and redis-cli sends a change to each of them.
+func TestEveryMasterOfOnePartitionAcceptsAChange(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		ctx, addresses := t.Context(), startLocal(t, nodes, 1).RedisAddrs()
+		for _, args := range [][]any{{"FUNCTION", "LOAD", counterLibrary(1)}, {"FUNCTION", "DELETE", "counter"}} {
+			for _, address := range addresses {
+				must(0, single(t, &machine{redis: address}).Do(ctx, args...).Err())(t)
+			}
+			if err := single(t, &machine{redis: addresses[0]}).Do(ctx, args...).Err(); nodes == 1 && err == nil {
+				t.Errorf("the only master has accepted %v twice, unlike Redis", args[:2])
+			}
+		}
+	}
+}
