@@ -27,6 +27,7 @@ type Node struct {
 type ClusterConfig struct {
 	Program         string // the path of the understudy binary
 	Nodes           int    // 3 if zero
+	Init            bool   // create the cluster with init, and let the nodes join it, instead of listing its members
 	ReplicaPorts    bool
 	StandalonePorts bool
 	SentinelPorts   bool     // implies StandalonePorts
@@ -38,15 +39,24 @@ func StartCluster(t *testing.T, c ClusterConfig) []Node {
 	t.Helper()
 	freeAddress := func() string { return "127.0.0.1:" + FreePort(t) }
 	nodes := make([]Node, cmp.Or(c.Nodes, 3))
-	var members []string
+	var members, peers []string
 	for i := range nodes {
 		nodes[i].Address = freeAddress()
 		nodes[i].Peer = freeAddress()
 		members = append(members, fmt.Sprintf("%d=%s/%s", i+1, nodes[i].Peer, nodes[i].Address))
+		peers = append(peers, nodes[i].Peer)
 	}
 	for i := range nodes {
-		serve := exec.CommandContext(t.Context(), c.Program, "serve", "--node", strconv.Itoa(i+1),
-			"--members", strings.Join(members, ","), "--data-dir", t.TempDir(), "--http", "off", "--log-level", "error")
+		dir := t.TempDir()
+		serve := exec.CommandContext(t.Context(), c.Program, "serve", "--data-dir", dir, "--http", "off", "--log-level", "error")
+		if c.Init && i == 0 {
+			check(t, exec.CommandContext(t.Context(), c.Program, "init", "--data-dir", dir).Run())
+		}
+		if c.Init {
+			serve.Args = append(serve.Args, "--join", strings.Join(peers, ","), "--advertise", nodes[i].Peer, "--advertise-redis", nodes[i].Address)
+		} else {
+			serve.Args = append(serve.Args, "--node", strconv.Itoa(i+1), "--members", strings.Join(members, ","))
+		}
 		serve.Args = append(serve.Args, c.Flags...)
 		if c.ReplicaPorts {
 			nodes[i].Replica = freeAddress()
@@ -63,7 +73,7 @@ func StartCluster(t *testing.T, c ClusterConfig) []Node {
 		Start(t, serve)
 		nodes[i].Process, nodes[i].serve = serve.Process, serve
 	}
-	nodes[0].awaitCluster(t)
+	nodes[0].awaitCluster(t, "--expect", strconv.Itoa(len(nodes)))
 	return nodes
 }
 
@@ -79,10 +89,10 @@ func (n *Node) Restart(t *testing.T, downtime time.Duration) {
 	n.awaitCluster(t)
 }
 
-func (n *Node) awaitCluster(t *testing.T) {
+func (n *Node) awaitCluster(t *testing.T, flags ...string) {
 	t.Helper()
 	Await(t, "the cluster to settle", func() bool {
-		return exec.Command(n.serve.Path, "node", "list", "--addr", n.Peer, "--wait", "30s").Run() == nil
+		return exec.Command(n.serve.Path, append([]string{"node", "list", "--addr", n.Peer, "--wait", "30s"}, flags...)...).Run() == nil
 	})
 }
 

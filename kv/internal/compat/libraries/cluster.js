@@ -1,15 +1,19 @@
-// Runs a cluster client with its default settings for cluster_test.go. The arguments are a task and the address of one node.
+// Runs a cluster client with its default settings for cluster_test.go. The arguments are a task, the addresses of some nodes
+// with commas between them, and the prefix of the keys to write.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { setTimeout } from "node:timers/promises";
 
-const [task, address] = process.argv.slice(2);
-const [host, portText] = address.split(":");
-const port = Number(portText);
+const [task, addressList, prefix] = process.argv.slice(2);
+const addresses = addressList.split(",").map((address) => {
+  const [host, port] = address.split(":");
+  return { host, port: Number(port) };
+});
 
 /** @returns {Promise<import("ioredis").Cluster>} */
 async function ioredis() {
   const { Cluster } = await import("ioredis");
-  const client = new Cluster([{ host, port }]).on("error", () => {}); // its commands report their own errors
+  const client = new Cluster(addresses).on("error", () => {}); // its commands report their own errors
   await once(client, "ready");
   return client;
 }
@@ -18,7 +22,15 @@ async function ioredis() {
 async function glide() {
   const { GlideClusterClient, Logger } = await import("@valkey/valkey-glide");
   Logger.init("off");
-  return GlideClusterClient.createClient({ addresses: [{ host, port }] });
+  return GlideClusterClient.createClient({ addresses });
+}
+
+/** @returns {Promise<{incr: (key: string) => Promise<number>}>} */
+async function nodeRedis() {
+  const { createCluster } = await import("redis");
+  const client = createCluster({ rootNodes: addresses.map((socket) => ({ socket })) }).on("error", () => {});
+  await client.connect();
+  return client;
 }
 
 /**
@@ -29,17 +41,18 @@ async function write(client) {
   /** @type {Promise<void>[]} */
   const writes = [];
   const timer = setInterval(() => {
-    const outcome = client.incr(`${task}-${writes.length % 500}`).then(() => "ok", (error) => JSON.stringify(String(error)));
+    const outcome = client.incr(`${prefix}${task}-${writes.length % 500}`).then(() => "ok", (error) => JSON.stringify(String(error)));
     writes.push(outcome.then(console.log));
   }, 20);
   await once(process.stdin.resume(), "end");
   clearInterval(timer);
-  await Promise.all(writes);
+  await Promise.race([Promise.all(writes), setTimeout(30_000)]); // a library that has lost its master may wait forever
 }
 
 /** @type {Record<string, () => Promise<void>>} */
 const tasks = {
   ioredis: () => ioredis().then(write),
+  "node-redis": () => nodeRedis().then(write),
   "valkey-glide": () => glide().then(write),
 
   // Prints the results of dbsize and of a scan after writing 200 keys.
@@ -56,6 +69,13 @@ const tasks = {
       scanned += keys.length;
     }
     console.log(await client.dbsize(), scanned);
+  },
+
+  // Prints how many subscribers a channel with one subscriber has.
+  async "glide-subscribers"() {
+    await (await ioredis()).subscribe("counted");
+    const [{ numSub }] = await (await glide()).pubsubNumSub(["counted"]);
+    console.log(numSub);
   },
 
   // Prints how many servers and sockets the first of two servers finds. Each has one client.

@@ -6,7 +6,7 @@ import select
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from redis.cluster import RedisCluster
+from redis.cluster import ClusterNode, RedisCluster
 
 
 def write(client: RedisCluster, key: str) -> None:
@@ -18,15 +18,18 @@ def write(client: RedisCluster, key: str) -> None:
     print(outcome + "\n", end="", flush=True)
 
 
-def main(address: str) -> None:
+def main(threads: int, addresses: str, prefix: str) -> None:
     logging.disable()  # version 4 logs a stack trace for each redirect
-    client = RedisCluster.from_url("redis://" + address)
-    with ThreadPoolExecutor(16) as pool:
+    nodes = [ClusterNode(host, int(port)) for host, port in (address.split(":") for address in addresses.split(","))]
+    sys.unraisablehook = lambda _: None  # version 4.3 fails in a destructor whenever it cannot reload its slots
+    client = RedisCluster(startup_nodes=nodes)
+    with ThreadPoolExecutor(threads) as pool:
         for i in itertools.count():
             if select.select([sys.stdin], [], [], 0.02)[0]:
+                pool.shutdown(cancel_futures=True)
                 return
-            pool.submit(write, client, f"redis-py-{i % 500}")
+            pool.submit(write, client, f"{prefix}redis-py-{i % 500}")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(int(sys.argv[1]), sys.argv[2], sys.argv[3])

@@ -51,6 +51,21 @@ func TestClusterClientsCountOnce(t *testing.T) {
 	}
 }
 
+// The nodes that lead nothing are listed as replicas, and must add nothing to a library's sums.
+func TestStandbysAddNothing(t *testing.T) {
+	servertest.NeedProgram(t, "node")
+	for _, mode := range clusterModes {
+		nodes := startDefaultCluster(t, mode)
+		for task, want := range map[string]string{"glide-keys": "200 200", "glide-subscribers": "1", "socket.io": "2 2"} {
+			t.Run(mode+"/"+task, func(t *testing.T) {
+				if got := run(t, "node", "cluster.js", task, nodes[0].Address); got != want {
+					t.Errorf("counted %s, want %s", got, want)
+				}
+			})
+		}
+	}
+}
+
 // A rolling restart fails no more writes than in a Redis Cluster whose masters stop three seconds after CLUSTER FAILOVER.
 func TestRollingRestart(t *testing.T) {
 	const downtime = 3 * time.Second
@@ -92,21 +107,27 @@ func TestRollingRestart(t *testing.T) {
 }
 
 // A writer starts 50 writes per second, and reports "ok" or the error of each. Its stop function waits for all outcomes.
-type writer func(t *testing.T, address string, report func(outcome string)) (stop func())
+type writer func(t *testing.T, addresses []string, keyPrefix string, report func(outcome string)) (stop func())
+
+func clusterWriters(pythonThreads int) map[string]writer {
+	return map[string]writer{
+		"go-redis":     writeWithGoRedis,
+		"ioredis":      writeWith("node", "cluster.js", "ioredis"),
+		"node-redis":   writeWith("node", "cluster.js", "node-redis"),
+		"valkey-glide": writeWith("node", "cluster.js", "valkey-glide"),
+		"redis-py":     writeWith(*python, "cluster.py", fmt.Sprint(pythonThreads)),
+	}
+}
 
 // countFailures returns how many writes of each library fail during some work.
 func countFailures(t *testing.T, address string, work func()) map[string]int {
-	writers := map[string]writer{
-		"go-redis":     writeWithGoRedis,
-		"ioredis":      writeWith("node", "cluster.js", "ioredis"),
-		"valkey-glide": writeWith("node", "cluster.js", "valkey-glide"),
-		"redis-py":     writeWith(*python, "cluster.py"),
-	}
+	writers := clusterWriters(16)
+	delete(writers, "node-redis") // TestFailover covers it
 	var mu sync.Mutex
 	succeeded, failed := map[string]int{}, map[string]int{}
 	defer func() { t.Logf("succeeded: %v; failed: %v", succeeded, failed) }()
 	for library, start := range writers {
-		stop := start(t, address, func(outcome string) {
+		stop := start(t, []string{address}, "", func(outcome string) {
 			mu.Lock()
 			defer mu.Unlock()
 			if outcome == "ok" {
@@ -137,8 +158,8 @@ func countFailures(t *testing.T, address string, work func()) map[string]int {
 	return failed
 }
 
-func writeWithGoRedis(t *testing.T, address string, report func(string)) (stop func()) {
-	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{address}})
+func writeWithGoRedis(t *testing.T, addresses []string, keyPrefix string, report func(string)) (stop func()) {
+	c := redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses})
 	var writes sync.WaitGroup
 	stopped, ticks := make(chan struct{}), time.Tick(20*time.Millisecond)
 	writes.Go(func() {
@@ -150,7 +171,7 @@ func writeWithGoRedis(t *testing.T, address string, report func(string)) (stop f
 			}
 			writes.Go(func() {
 				outcome := "ok"
-				if err := c.Incr(t.Context(), fmt.Sprint("go-redis-", i%500)).Err(); err != nil {
+				if err := c.Incr(t.Context(), fmt.Sprint(keyPrefix, "go-redis-", i%500)).Err(); err != nil {
 					outcome = err.Error()
 				}
 				report(outcome)
@@ -166,9 +187,9 @@ func writeWithGoRedis(t *testing.T, address string, report func(string)) (stop f
 
 // writeWith returns a writer that runs a program until its input is closed.
 func writeWith(name string, args ...string) writer {
-	return func(t *testing.T, address string, report func(string)) (stop func()) {
+	return func(t *testing.T, addresses []string, keyPrefix string, report func(string)) (stop func()) {
 		servertest.NeedProgram(t, name)
-		cmd := exec.CommandContext(t.Context(), name, append(args, address)...)
+		cmd := exec.CommandContext(t.Context(), name, append(args, strings.Join(addresses, ","), keyPrefix)...)
 		in, err := cmd.StdinPipe()
 		check(t, err)
 		out, err := cmd.StdoutPipe()

@@ -35,11 +35,12 @@ func TestNchan(t *testing.T) {
 	if _, err := os.Stat(nchanModule); err != nil {
 		t.Skipf("needs Nchan: %v", err)
 	}
-	for _, mode := range []string{"mixed", "strict"} {
-		for _, replicaPorts := range []bool{false, true} {
-			t.Run(fmt.Sprint(mode, ", replica ports: ", replicaPorts), func(t *testing.T) {
+	for _, mode := range clusterModes {
+		// A cluster from init has one partition, and therefore standbys.
+		for _, shape := range []struct{ fromInit, replicaPorts bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
+			t.Run(fmt.Sprintf("%s %+v", mode, shape), func(t *testing.T) {
 				nodes := servertest.StartCluster(t, servertest.ClusterConfig{
-					Program: program, SentinelPorts: true, ReplicaPorts: replicaPorts, Flags: []string{"--cluster-mode", mode},
+					Program: program, Init: shape.fromInit, SentinelPorts: true, ReplicaPorts: shape.replicaPorts, Flags: []string{"--cluster-mode", mode},
 				})
 				for _, n := range nodes {
 					t.Run("standalone port", func(t *testing.T) { relayWithNchan(t, n.Standalone) })
