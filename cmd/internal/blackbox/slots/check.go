@@ -22,7 +22,8 @@ const (
 	RedirectsCorrect = "redirects-correct"
 	// SlotsCovered requires that every map gives each slot one master.
 	SlotsCovered = "slots-covered"
-	// SlotsConverge requires that the nodes of a healed cluster agree on the masters, and redirect clients to them.
+	// SlotsConverge requires that the nodes of a healed cluster agree on the masters and their replicas, and redirect clients
+	// to the masters.
 	SlotsConverge = "slots-converge"
 )
 

@@ -27,7 +27,7 @@ var (
 
 func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 	results := c.Pipeline(driver.Read("INFO", "replication"), driver.Read("ROLE"),
-		driver.Read("CLUSTER", "REPLICAS", port.id).MayFail(), driver.Read("WAIT", 100, 1000))
+		driver.Read("CLUSTER", driver.Pick(c.Rand, []string{"REPLICAS", "SLAVES"}), port.id).MayFail(), driver.Read("WAIT", 100, 1000))
 	info, role, listed := string(results[0].Text), results[1].Items, driver.Texts(results[2].Value)
 	connected, inRole := -1, 0
 	if match := connectedReplicas.FindStringSubmatch(info); match != nil {
@@ -36,7 +36,7 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 	if len(role) == 3 {
 		inRole = len(role[2].Items)
 	}
-	countRunning := func(lines []string) (count int) {
+	countOwn := func(lines []string) (count int) {
 		for _, line := range lines {
 			if strings.Contains(line, " slave "+port.id) || strings.Contains(line, ",slave "+port.id) {
 				count++
@@ -48,8 +48,8 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 		{"connected_slaves", connected},
 		{"the lines of INFO", len(replicaInInfo.FindAllString(info, -1))},
 		{"ROLE", inRole},
-		{"CLUSTER NODES", countRunning(strings.Split(port.nodes, "\n"))},
-		{"CLUSTER REPLICAS", countRunning(listed)},
+		{"CLUSTER NODES", countOwn(strings.Split(port.nodes, "\n"))},
+		{"CLUSTER REPLICAS", countOwn(listed)},
 	}}
 }
 
