@@ -2242,9 +2242,23 @@
   package: kv/server/resp
   checks: [TestSimulatedStoppingNodeRedirects]
 - id: SX07
-  bug: INFO lists replicas that answer as masters
+  bug: INFO gives Nchan replicas that answer as masters
   package: kv/server/resp
-  checks: [TestListedReplicasFollowTheirMaster]
+  checks: [TestNchanFindsOnlyTrueReplicas]
+- id: SX09
+  bug: CLUSTER SLOTS names only the leaders
+  scenarios: [leader-crash]
+  checks: [slots-converge]
+  frontend: true
+- id: SX10
+  bug: INFO contradicts CLUSTER NODES on a cluster connection
+  scenarios: [leader-crash]
+  checks: [slots-converge]
+  frontend: true
+- id: SX11
+  bug: a standby counts its master's keys without READONLY
+  package: kv/server/resp
+  checks: [TestStandbyInStrictMode]
 
 # The Sentinel port
 - id: MF01
