@@ -172,16 +172,7 @@ func testMirror(t *testing.T, c *simtest.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	defer cancel()
 	db := c.Client()
-	everywhere := func(op kv.Op) {
-		done := make(chan error, 1)
-		call := &client.Call{Ops: []kv.Op{op}, Partition: router.Everywhere, Timeout: time.Minute}
-		call.Done = func(call *client.Call) { done <- call.Err }
-		db.Submit([]*client.Call{call})
-		if err := <-done; err != nil {
-			t.Fatalf("%v: %v", op.Kind, err)
-		}
-	}
-	everywhere(kv.SetNotificationsOp(notify.Keyspace | notify.Usual))
+	runEverywhere(t, db, kv.SetNotificationsOp(notify.Keyspace|notify.Usual))
 
 	for round := range 8 {
 		following, stop := context.WithCancel(ctx)
@@ -194,7 +185,7 @@ func testMirror(t *testing.T, c *simtest.Cluster) {
 		}()
 		for i := range 12 {
 			if i == 8 {
-				everywhere([]kv.Op{{Kind: kv.Clear}, {Kind: kv.Swap, OtherDB: 1}}[round%2])
+				runEverywhere(t, db, []kv.Op{{Kind: kv.Clear}, {Kind: kv.Swap, OtherDB: 1}}[round%2])
 			}
 			if err := db.Put(ctx, fmt.Sprint(round, ":", i), []byte("v")); err != nil {
 				t.Fatal(err)
@@ -213,5 +204,37 @@ func testMirror(t *testing.T, c *simtest.Cluster) {
 		if !m.equals(want) {
 			t.Fatalf("round %d: the mirror has %v, want %v", round, m.copy, want)
 		}
+	}
+}
+
+func TestEarlierFlushEndsNoWatcher(t *testing.T) {
+	simtest.Run(t, simtest.Config{Scenario: "lossy-network", Seeds: 3}, func(t *testing.T, c *simtest.Cluster) {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
+		defer cancel()
+		db := c.Client()
+		runEverywhere(t, db, kv.SetNotificationsOp(notify.Keyspace|notify.Usual))
+		for round := range 40 { // each watcher stays open, so the next flush is on its way to the client when the next watcher starts
+			runEverywhere(t, db, kv.Op{Kind: kv.Clear})
+			w, err := db.WatchKeys(ctx, "*")
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := db.Put(ctx, "key", nil); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := w.Receive(ctx); err != nil {
+				t.Fatalf("round %d: %v", round, err)
+			}
+		}
+	})
+}
+
+func runEverywhere(t *testing.T, db *client.Client, op kv.Op) {
+	done := make(chan error, 1)
+	call := &client.Call{Ops: []kv.Op{op}, Partition: router.Everywhere, Timeout: time.Minute}
+	call.Done = func(call *client.Call) { done <- call.Err }
+	db.Submit([]*client.Call{call})
+	if err := <-done; err != nil {
+		t.Fatalf("%v: %v", op.Kind, err)
 	}
 }
