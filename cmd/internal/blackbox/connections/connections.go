@@ -99,7 +99,8 @@ func encodeLine(c *driver.Client, line string) string {
 	if c.Rand.IntN(2) == 0 {
 		words[0] = strings.ToLower(words[0])
 	}
-	if c.Rand.IntN(3) > 0 {
+	const maxInlineBytes = 64 << 10
+	if c.Rand.IntN(3) > 0 || len(line) > maxInlineBytes {
 		for i := range words {
 			words[i] = strings.Trim(words[i], `"`)
 		}
