@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/scale"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -81,7 +82,7 @@ func exportedBytes(op *kv.Op, result []byte, position int) int {
 	}
 	bytes := make([]int, kv.Tables)
 	for moved := range kv.MovedKeys(reply.Results[position].RangeExport().Moved) {
-		if string(moved.Key) != op.KeyRange().From {
+		if string(ring.Position(moved.Key)) != op.KeyRange().From {
 			bytes[moved.DB] += len(moved.Key) + len(moved.Value)
 		}
 	}

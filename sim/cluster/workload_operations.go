@@ -176,7 +176,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 	case 0:
 		op.Match = append([]byte("*"), byte('a'+l.chance.IntN(keysPerTag)))
 	case 1:
-		op.Match = append(slices.Clone(pack), '*')
+		op.Match = append(slices.Clone(pack[:min(len(pack), kv.MaxPatternBytes-1)]), '*')
 	}
 	return op
 }
@@ -191,7 +191,7 @@ type keyPools struct {
 func newKeyPools(w plan.Work) keyPools {
 	// Porcupine tries all orders of the overlapping calls on a tag, so runs with more clients get more tags.
 	sets := 1 + w.Clients*max(w.Ahead, 1)/8
-	return keyPools{
+	pools := keyPools{
 		single:   newKeyPool(w.Keys),
 		tagged:   newTagPool("pack", max(tags, sets/2)),
 		typed:    newTagPool("typed", sets*len(repertoires)),
@@ -203,6 +203,25 @@ func newKeyPools(w plan.Work) keyPools {
 		extended:  newTagPool("extended", sets*len(extendedTemplates)),
 		databases: newTagPool("databases", sets*len(databaseRepertoires)),
 		families:  newFamilyPools(w),
+	}
+	for _, pool := range []*keyPool{
+		&pools.single, &pools.tagged, &pools.typed, &pools.expiring, &pools.streams, &pools.queues, &pools.extended, &pools.databases,
+	} {
+		pool.lengthenNames(w.LongKeys)
+	}
+	return pools
+}
+
+// lengthenNames pads a share of the names at their front, so that they have a common prefix that exceeds the bounds of moves.
+func (k *keyPool) lengthenNames(share float64) {
+	const roomForName = 64
+	name, long := k.name, int(math.Ceil(share*float64(len(k.slots))))
+	k.name = func(key, generation int) []byte {
+		if key >= long {
+			return name(key, generation)
+		}
+		length := []int{17 << 10, 70 << 10, 17 << 10, kv.MaxKeyBytes - roomForName}[(key+generation)%4]
+		return append(bytes.Repeat([]byte("l"), length), name(key, generation)...)
 	}
 }
 

@@ -43,7 +43,7 @@ var order = []string{
 	"balanced-memory", "balanced-volumes", "balanced-leaders", "balancing-everything",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "trial-upgrades", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "damaged-replicas", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "watched-keys",
-	"moving-values", "moving-channels", "moving-events", "rising-keys", "evicting-moves", "automatic-counts",
+	"moving-values", "long-keys", "moving-channels", "moving-events", "rising-keys", "evicting-moves", "automatic-counts",
 	"lost-replies", "moving-jobs", "restricted-resizes",
 	"frozen-masters", "moving-fences", "planned-switches",
 	"crowded-resizes", "growing-full-memory", "growing-full-disks",

@@ -44,7 +44,7 @@ type Plan struct {
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
 	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Evicting+w.Jobs+w.Families()+w.Ordered > 0 ||
-		w.Users > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
+		w.Users+w.LongKeys > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
 // Volume returns the size of the volume of each server, or zero if no volume ever fills up.
@@ -117,6 +117,8 @@ type Work struct {
 	// Notifications is the rate of writes to keys whose events connections on all servers watch, as a share of the
 	// other commands.
 	Notifications float64 `yaml:"notifications,omitempty"`
+	// LongKeys is the share of keys whose names exceed 16 KiB.
+	LongKeys float64 `yaml:"longKeys,omitempty"`
 	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
 	// elastic cluster.
 	Rising float64 `yaml:"rising,omitempty"`
@@ -156,7 +158,7 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
 		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting) && yield("restores", &w.Restores) &&
-		yield("jobs", &w.Jobs) && yield("skewed", &w.Skewed) && yield("users", &w.Users)
+		yield("jobs", &w.Jobs) && yield("skewed", &w.Skewed) && yield("users", &w.Users) && yield("longKeys", &w.LongKeys)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

@@ -107,6 +107,8 @@ type Workload struct {
 	// Notifications is the rate of writes to keys whose events connections on all servers watch, as a share of the
 	// other commands.
 	Notifications float64 `yaml:"notifications"`
+	// LongKeys is the share of keys whose names exceed 16 KiB.
+	LongKeys float64 `yaml:"longKeys"`
 	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
 	// elastic cluster.
 	Rising float64 `yaml:"rising"`
@@ -138,7 +140,7 @@ type Workload struct {
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
-		Streams: w.Streams, Dumps: w.Dumps, Skewed: w.Skewed, Users: w.Users,
+		Streams: w.Streams, Dumps: w.Dumps, Skewed: w.Skewed, Users: w.Users, LongKeys: w.LongKeys,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting, Jobs: w.Jobs,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups, Restores: w.Restores,

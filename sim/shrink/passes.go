@@ -202,6 +202,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Publishing = 0 },
 	func(p *plan.Plan) { p.Work.Tracking = 0 },
 	func(p *plan.Plan) { p.Work.Notifications = 0 },
+	func(p *plan.Plan) { p.Work.LongKeys = 0 },
 	func(p *plan.Plan) { p.Work.Rising = 0 },
 	func(p *plan.Plan) { p.Work.Evicting = 0 },
 	func(p *plan.Plan) { p.Work.Jobs = 0 },
@@ -253,11 +254,11 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits returns the settings of a plan that simplifications can change.
-func traits(p plan.Plan) [32]any {
+func traits(p plan.Plan) [33]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
 		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups, w.Dumps,
-		w.Notifications, w.Rising, w.Evicting, w.Jobs, w.Restores, w.Skewed, w.Users}
+		w.Notifications, w.Rising, w.Evicting, w.Jobs, w.Restores, w.Skewed, w.Users, w.LongKeys}
 }
 
 // An operation identifies one operation of a lane.

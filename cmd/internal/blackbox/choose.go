@@ -124,6 +124,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		WrongClocks:      len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
 		OldLevel:         slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
 		Planned:          p.Planned,
+		LongKeys:         p.Work.LongKeys,
 		SlowStart:        p.Disk.Open > 0,
 		Static:           !p.Elastic.Enabled(),
 		Sharded:          !p.Elastic.Enabled() && p.Cluster.Partitions > 1,

@@ -127,6 +127,7 @@ func (s *caches) changeFreshKeys(c *driver.Client) {
 	pair, format := cachePair{cacheType: driver.Pick(c.Rand, cacheTypes)}, driver.Pick(c.Rand, []string{"%s:%d.%d", "%s:{%d}.%d"})
 	for i := range pair.keys {
 		pair.keys[i] = fmt.Sprintf(format, driver.Pick(c.Rand, cacheGroups), s.keys, i)
+		pair.keys[i] += c.Padding(pair.keys[i])
 	}
 	if c.Rand.Float64() < s.eagerness/3 {
 		s.offer(c, pair)

@@ -89,6 +89,8 @@ type Conditions struct {
 	KeyOrder bool
 	// StrictCluster is set if the Redis and replica ports serve only cluster clients.
 	StrictCluster bool
+	// LongKeys is the share of keys whose names should exceed 16 KiB.
+	LongKeys float64
 	// Simulated is set if no time passes while a client computes.
 	Simulated bool
 	// Calm is set if the run has no faults and no stalls. Only a simulation can guarantee that.

@@ -3,6 +3,7 @@ package driver
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
@@ -35,8 +36,18 @@ func (w *Workload) Spawn(o Options, f func(*Client)) {
 // Join waits until all goroutines that Spawn has started have returned.
 func (w *Workload) Join() { w.Wait(w.Running.Wait) }
 
-// Keys returns n key names. In a third of the runs they share a hash tag, and so a partition.
+// Keys returns n key names. In a third of the runs they share a hash tag, and so a partition. Long keys have their padding after
+// the workload's name, so that their common prefix exceeds the bounds of moves.
 func (w *Workload) Keys(n int) []string {
+	keys := w.ShortKeys(n)
+	for i, key := range keys {
+		keys[i] = w.Name + ":" + w.Padding(key) + strings.TrimPrefix(key, w.Name+":")
+	}
+	return keys
+}
+
+// ShortKeys is [Workload.Keys] for names that also have to suit channels.
+func (w *Workload) ShortKeys(n int) []string {
 	format := "%s:%d"
 	if w.Rand.IntN(3) == 0 {
 		format = "%s:{tag}%d"
@@ -46,6 +57,22 @@ func (w *Workload) Keys(n int) []string {
 		keys[i] = fmt.Sprintf(format, w.Name, i)
 	}
 	return keys
+}
+
+// PaddingLetter is what a [Workload.Padding] consists of.
+const PaddingLetter = "l"
+
+// Padding returns what makes a key long. It is empty except for the share [Conditions.LongKeys] of all names.
+func (w *Workload) Padding(name string) string {
+	const shares, longOdds = 100, 16 // longer keys are slow to simulate
+	choice := HashOf(fmt.Sprint(w.Seed, name))
+	switch {
+	case float64(choice%shares) >= w.Conditions.LongKeys*shares:
+		return ""
+	case choice/shares%longOdds == 0:
+		return strings.Repeat(PaddingLetter, 255<<10)
+	}
+	return strings.Repeat(PaddingLetter, 17<<10)
 }
 
 // Fail reports violations. After a cancellation, histories are incomplete and nothing is reported.

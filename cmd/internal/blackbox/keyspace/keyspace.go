@@ -217,7 +217,11 @@ func (c *keyspaceClient) drawStep(db int, w driver.Way) (keyspaceStep, driver.Co
 
 // pattern returns a pattern that matches all keys. If they have a hash tag, the pattern may have it too.
 func (c *keyspaceClient) pattern() string {
-	return driver.Pick(c.Rand, []string{"*", "*[0-9]", strings.TrimSuffix(c.keyspace.keys[0], "0") + "*"})
+	prefix := strings.TrimSuffix(c.keyspace.keys[0], "0")
+	if c.Conditions.LongKeys > 0 { // their paddings differ, and exceed the limit of patterns
+		prefix = c.Workload.Name + ":"
+	}
+	return driver.Pick(c.Rand, []string{"*", "*[0-9]", prefix + "*"})
 }
 
 // describe returns a reply in the notation of [keyspaceState.apply].

@@ -25,7 +25,7 @@ type pubsub struct {
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	history := delivery.History{Lists: map[string][]int{}, Calm: w.Conditions.Calm, SlowStart: w.Conditions.SlowStart}
-	p := &pubsub{lists: w.Keys(3), history: history}
+	p := &pubsub{lists: w.ShortKeys(3), history: history}
 	// A shard channel has the same name as a channel, and may share its partition with a list.
 	for _, name := range p.lists[:1+w.Rand.IntN(3)] {
 		p.targets = append(p.targets, delivery.Topic{Kind: delivery.Channel, Name: name}, delivery.Topic{Kind: delivery.Shard, Name: name})

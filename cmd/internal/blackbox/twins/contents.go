@@ -46,7 +46,7 @@ func (t *twins) readContents(prefix string) (contents twinContents, ok bool) {
 	speak(t.reference.Client, 2)
 	for _, db := range twinDatabases {
 		t.reference.Use(db)
-		listed, ok := t.persist(driver.Read("KEYS", prefix+"*"))
+		listed, ok := t.persist(driver.Read("KEYS", strings.TrimRight(prefix, driver.PaddingLetter)+"*"))
 		if !ok {
 			return nil, false
 		}

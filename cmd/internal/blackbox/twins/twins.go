@@ -124,6 +124,8 @@ func (t *twins) beginFamily() {
 		referencePrefix: name + fmt.Sprintf("{%05dr}", g.IntN(1000)),
 		generator:       g,
 	}
+	t.subjectPrefix += c.Padding(name)
+	t.referencePrefix += c.Padding(name)
 	// Commands with several keys have the most special code for running across partitions, much of it for errors. Half
 	// of the families concentrate on them.
 	emphasis := 3

@@ -91,7 +91,7 @@ var scenarioGroups = []struct {
 	}},
 	{"Changing the partition count", []string{
 		"changing-partitions", "moving-keys", "watched-keys",
-		"moving-values", "moving-channels", "moving-events", "rising-keys",
+		"moving-values", "long-keys", "moving-channels", "moving-events", "rising-keys",
 		"automatic-counts", "crowded-resizes", "damaged-resizes", "changing-rules",
 	}},
 	{"Drills with exact outcomes", []string{
