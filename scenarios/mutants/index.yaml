@@ -3762,3 +3762,37 @@
   bug: Close cancels the release of a lock
   package: sim/simtest
   checks: [TestShutdownFreesTheLock]
+
+# The Go client
+- id: GC01
+  bug: Upload takes an input that breaks off for complete
+  package: client
+  checks: [TestTransferWithFailingStream]
+- id: GC02
+  bug: a scan of the Go client finishes one partition before it turns to the next
+  package: sim/simtest
+  checks: [TestScanPagesReturnEveryKeyWhileKeysMove]
+- id: GC03
+  bug: a scan of the Go client ignores that keys have moved
+  package: sim/simtest
+  checks: [TestScanPagesReturnEveryKeyWhileKeysMove]
+- id: GC04
+  bug: a flush of one database ends no watcher of keys
+  package: sim/simtest
+  checks: [TestWatcherEndsWhenKeysChangeWithoutEvents]
+- id: GC05
+  bug: a swap ends only the watchers of the other database
+  package: sim/simtest
+  checks: [TestMirrorConvergesThroughFlushesAndFaults]
+- id: GC06
+  bug: a watcher of keys ends at a flush that preceded it
+  package: sim/simtest
+  checks: [TestEarlierFlushEndsNoWatcher]
+- id: GC07
+  bug: a user may watch any pattern that begins with a rule's literal prefix
+  package: client
+  checks: [TestUserWatchesKeys]
+- id: GC08
+  bug: a client logs in with its first password for ever
+  package: client
+  checks: [TestRunningClientTakesNewPassword]
