@@ -248,7 +248,7 @@ func TestRejectedCommands(t *testing.T) {
 		do("Set", "given twice", "k", "x", client.TTL(time.Second), client.TTL(time.Hour)),
 		do("Set", "IfNoTTL does not apply", "k", "x", client.IfNoTTL()),
 		do("Set", "zero Option", "k", "x", client.Option{}),
-		do("Set", "key of 20000 bytes", strings.Repeat("k", 20000), "x"),
+		do("Set", "key of 300000 bytes", strings.Repeat("k", 300000), "x"),
 		do("Expire", "must be positive", "k", -time.Second),
 		do("Expire", "IfAbsent does not apply", "k", time.Second, client.IfAbsent()),
 		do("Expire", "not compatible", "k", time.Second, client.IfNoTTL(), client.IfLess()),

@@ -230,7 +230,7 @@ func TestUnsupportedDataIsCountedAndNamed(t *testing.T) {
 	t.Parallel()
 	from, to := startRedis(t, "databases 32"), startTarget(t, server.LocalConfig{})
 	from.do("SET kept yes")
-	from.do("SET %s too-long", strings.Repeat("k", 20_000))
+	from.do("SET %s too-long", strings.Repeat("k", 300_000))
 	from.do("SET brief soon PX 200")
 	from.db(20).Set(t.Context(), "high\x1b", 1, 0)
 	want := []string{`key in a database above 15 ["high\x1b" in database 20]`, `key whose name exceeds 256 KiB ["kkk`}

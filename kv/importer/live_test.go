@@ -164,7 +164,7 @@ func TestARejectedCommandCopiesItsKeysAgain(t *testing.T) {
 	l := follow(t, from.source(), to)
 	l.awaitSnapshot()
 	from.db(20).Move(t.Context(), "visitor", 0)
-	long := strings.Repeat("k", 20_000)
+	long := strings.Repeat("k", 300_000)
 	if from.has("copy") {
 		from.do("SET %s value", long)
 		from.do("COPY %s short", long)

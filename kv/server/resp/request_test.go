@@ -82,7 +82,7 @@ func TestStoreLimitsFailTheCommandButKeepTheConnection(t *testing.T) {
 	}
 	_, address := start(t, Config{})
 	for name, row := range map[string]struct{ request, want string }{
-		"long key":     {servertest.Encode("GET", strings.Repeat("k", 16385)), "key of 16385 bytes"},
+		"long key":     {servertest.Encode("GET", strings.Repeat("k", 262145)), "key of 262145 bytes"},
 		"long value":   {servertest.Encode("SET", "k", strings.Repeat("v", 67108865)), "the limit is 67108864 (64 MiB)"},
 		"long pattern": {"SCAN 0 MATCH " + strings.Repeat("p", 1025) + "\r\n", "pattern of 1025 bytes"},
 		"gaps":         {"MULTI\r\nSETRANGE {k}a 300000000 x\r\nSETRANGE {k}b 300000000 x\r\nEXEC\r\n", "is limited to 512 MiB"},
