@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -92,6 +94,17 @@ func replicasInClusterCommands(t *testing.T, c *servertest.Conn) map[string][]st
 		lists["SHARDS"] = append(lists["SHARDS"], fmt.Sprintf("%s:%s", node.Items[5].Text, node.Items[3].Text))
 	}
 	return lists
+}
+
+func TestUnreachableStandbyCountsUntilItIsDown(t *testing.T) {
+	store := newFake()
+	store.nodes.Leaders = []ring.NodeID{1, 1, 1, 1}
+	s, address := start(t, Config{Store: store, StrictCluster: true})
+	s.sentinel.judge.SetService(router.Service{Unreachable: []actors.NodeID{2}})
+	c := servertest.Dial(t, address)
+	if inInfo, inNodes := replicasAt(t, c), replicasInClusterCommands(t, c)["NODES"]; len(inNodes) != 2 || !slices.Equal(inInfo, inNodes) {
+		t.Errorf("INFO lists %q, and CLUSTER NODES lists %q", inInfo, inNodes)
+	}
 }
 
 func TestStandbyInStrictMode(t *testing.T) {

@@ -54,7 +54,7 @@ func (c *conn) clusterReplication(v sentinelView) (r replication) {
 		return replication{isReplica: true}
 	}
 	for _, m := range v.Members {
-		if masters[m.ID].ID == v.Self && v.healthOf(m) == up {
+		if masters[m.ID].ID == v.Self && !m.Down { // as in CLUSTER NODES, which does not depend on whom this node hears
 			address, _ := asReplica(m)
 			r.replicas = append(r.replicas, c.hostPortOf(m.ID, address))
 		}
