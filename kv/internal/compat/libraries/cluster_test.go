@@ -227,6 +227,9 @@ func startRedisCluster(t *testing.T) (nodes []*redisNode) {
 	run(t, "redis-cli", create...)
 	for _, n := range nodes {
 		n.awaitReplication(t)
+		// Masters refuse to vote for a replica until they have heard of its role.
+		c := servertest.Dial(t, n.address)
+		await(t, "Redis knows all replicas", func() bool { return strings.Count(c.DoInline("CLUSTER NODES"), "slave") == 3 })
 	}
 	return nodes
 }
