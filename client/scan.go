@@ -43,7 +43,7 @@ func (c *Client) Scan(ctx context.Context, r Range) iter.Seq2[Entry, error] {
 // scanAs is [Client.Scan] with the permission of the given Redis command.
 func (c *Client) scanAs(ctx context.Context, command string, r Range) iter.Seq2[Entry, error] {
 	op := c.as(command, kv.Op{Kind: kv.Scan, Key: []byte(r.From), End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values})
-	if len(r.From) > kv.MaxKeyBytes { // it may follow the longest key, and be too long for a request
+	if len(r.From) > shortKeyBytes { // it may follow the longest key, and be too long for a request
 		op.Key = []byte(strings.TrimSuffix(r.From, "\x00"))
 	}
 	return func(yield func(Entry, error) bool) {
@@ -137,6 +137,8 @@ const (
 	pagesBytes = 16 << 20
 	// maxReadAheadBytes limits the memory of the entries that a scan has read and not yielded.
 	maxReadAheadBytes = 256 << 20
+	// shortKeyBytes is the longest key below [kv.LimitsLevel].
+	shortKeyBytes = 16 << 10
 	// cursorHashBits is the most that a [kv.Cursor] holds.
 	cursorHashBits = 63
 )
