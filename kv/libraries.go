@@ -125,6 +125,9 @@ func (s *Store) planLibraries(o *Op) (functions.Set, Result) {
 		code = Failed
 		w.Error(err.Error())
 	}
+	if errors.Is(err, functions.ErrNoRoom) { // like any lack of memory, it aborts a transaction
+		code = OutOfMemory
+	}
 	if errors.Is(err, errNoBudget) || len(w.Buf) > s.env.ReplyBytes {
 		return functions.Set{}, Result{Code: TooLarge}
 	}

@@ -137,9 +137,21 @@ func TestLibrariesGrowOnlyWithinTheirRoom(t *testing.T) {
 	c.raise(LimitsLevel)
 	c.logs("$8 versions", load(2, 1))
 	used := int64(c.store.MemoryBytes())
-	c.says(c.logAt(roundTime, load(10, used)).Results[0], Failed, "-OOM the libraries would take")
+	c.says(c.logAt(roundTime, load(10, used)).Results[0], OutOfMemory, "-OOM the libraries do not fit")
 	c.logs(":2", callOp("version"))
 	c.logs("$8 versions", load(10, 2*used))
+}
+
+func TestALoadThatAloneExceedsTheMemoryLimitIsUndone(t *testing.T) {
+	for level, want := range map[uint64]Code{FidelityLevel: OK, LimitsLevel: OutOfMemory} {
+		c := newClient(t)
+		c.raise(level)
+		command := Command{Session: Session{1, 1, 1, 0}, Ops: []Op{loadOp(versionLibrary(1))}, Large: true}
+		result := c.decode(c.store.Apply(c.stamp+1, c.store.WithMemoryLimit(command.AppendTo(nil), 1000))).Results[0]
+		if isKept := c.store.MemoryBytes() > 0; result.Code != want || isKept != (want == OK) {
+			t.Errorf("level %d: got %v, and the store has %d bytes", level, result.Code, c.store.MemoryBytes())
+		}
+	}
 }
 
 func TestNewNamesNeedTheirLevel(t *testing.T) {

@@ -64,12 +64,13 @@ func (s *Store) markGrowth() growthMark {
 	return growthMark{s.savepoint(), s.MemoryBytes()}
 }
 
-// storesTooMuch reports whether the keys have grown by more than the limit since a mark, or whether the changes from index
+// storesTooMuch reports whether the data has grown by more than the limit since a mark, or whether the changes from index
 // latest on have made a string longer than the limit. A collection may grow beyond the limit in steps, since the consumers of
 // a queue that fills the memory must still be able to work on it.
 func (s *Store) storesTooMuch(since growthMark, latest int) bool {
 	limit := s.memoryLimit.bytes
-	if limit == 0 || len(s.changes) == 0 {
+	changesLibraries := len(s.formerLibraries) > 0 && s.level >= LimitsLevel
+	if limit == 0 || (len(s.changes) == 0 && !changesLibraries) {
 		return false
 	}
 	bytes := s.MemoryBytes()

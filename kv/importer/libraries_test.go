@@ -111,11 +111,12 @@ func TestLibrariesThatCannotBeLoadedAreSkipped(t *testing.T) {
 	}
 }
 
-func TestLibrariesThatDoNotFitAreSkipped(t *testing.T) {
+func TestALibraryThatDoesNotFitStopsTheImport(t *testing.T) {
 	t.Parallel()
 	to := startTarget(t, server.LocalConfig{MaxMemory: 8 << 20})
 	file := fileWithLibraries(t, padded(library("a", "f", "1"), 150_000), padded(library("b", "g", "2"), 150_000))
-	requireLeftOut(t, mustImport(t, file, importer.Options{Cluster: to.client}), 1, `OOM the libraries would take`)
+	_, err := importFrom(t.Context(), onDisk(t, file), importer.Options{Cluster: to.client})
+	requireError(t, err, "raise --max-memory")
 	to.requireLibraries("a:1")
 }
 

@@ -3,7 +3,6 @@ package redis
 import (
 	"bytes"
 	"slices"
-	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
@@ -11,7 +10,7 @@ import (
 // These commands write or delete strings under a condition, for which lock libraries would otherwise need a script.
 var conditionalCommands = []*Command{
 	{Name: "msetex", Level: level.Standalone, Group: "string", Arity: -4, Flags: Write | DenyOOM | Short,
-		Keys: KeySpec{CountAt: 1, Pairs: true}, Access: ReplacesKey, run: msetex,
+		Keys: KeySpec{CountAt: 1, Pairs: true}, Access: ReplacesKey, run: msetex, remote: remoteMsetex,
 		Usage:   "numkeys key value [key value ...] [NX | XX] [" + expiryUsage + " | KEEPTTL]",
 		Summary: "Sets the values and the TTL of several keys atomically. NX requires that none exists, and XX that all do."},
 	{Name: "delex", Level: level.Standalone, Group: "string", Arity: -2, Flags: Write | Fast | Short,
@@ -59,7 +58,7 @@ func parseMsetex(c *call) (m multiSet) {
 func msetex(c *call) {
 	m := parseMsetex(c)
 	for i := 0; i < len(m.pairs) && (m.nx || m.xx); i += 2 {
-		if c.isPresent(m.pairs[i]) != m.xx {
+		if c.lookup(m.pairs[i]).Present != m.xx {
 			c.out.Boolean(false)
 			return
 		}
@@ -70,25 +69,7 @@ func msetex(c *call) {
 	c.out.Boolean(true)
 }
 
-// isPresent reports whether a key exists, without fetching its value from another partition.
-func (c *call) isPresent(key []byte) bool {
-	if c.env.Remote != nil {
-		return !isZero(c.ask("exists", key))
-	}
-	return c.lookup(key).Present
-}
-
 func (m multiSet) set(c *call, key, value []byte) {
-	if c.env.Remote != nil {
-		args := [][]byte{[]byte("1"), key, value}
-		if m.keepTTL {
-			args = append(args, []byte("keepttl"))
-		} else if m.at != 0 {
-			args = append(args, []byte("pxat"), strconv.AppendInt(nil, m.at, 10))
-		}
-		c.tell("msetex", args...)
-		return
-	}
 	c.chargeUpdate(len(key) + len(value))
 	c.keys.SetString(key, value)
 	if m.at != 0 {

@@ -1,7 +1,9 @@
 package redis
 
 import (
+	"iter"
 	"slices"
+	"strconv"
 
 	"github.com/understudy-kv/understudy/kv/internal/compact"
 	"github.com/understudy-kv/understudy/kv/reply"
@@ -49,10 +51,10 @@ func (c *call) tell(name string, args ...[]byte) {
 
 func isZero(v reply.Value) bool { return string(v.Text) == "0" }
 
-// pairsByPartition groups the keys and values of MSET by their partitions.
-func (c *call) pairsByPartition() (groups [][][]byte) {
+// pairsByPartition groups the keys and values of MSET or a similar command by their partitions.
+func (c *call) pairsByPartition(pairs iter.Seq[[][]byte]) (groups [][][]byte) {
 	groupOf := map[int]int{}
-	for pair := range c.pairs() {
+	for pair := range pairs {
 		c.charge(filterSteps)
 		partition := c.env.Remote.Partition(pair[0])
 		if _, known := groupOf[partition]; !known {
@@ -64,20 +66,16 @@ func (c *call) pairsByPartition() (groups [][][]byte) {
 }
 
 func remoteMset(c *call) {
-	for _, pairs := range c.pairsByPartition() {
+	for _, pairs := range c.pairsByPartition(c.pairs()) {
 		c.tell("mset", pairs...)
 	}
 	c.out.OK()
 }
 
 func remoteMsetnx(c *call) {
-	groups := c.pairsByPartition()
+	groups := c.pairsByPartition(c.pairs())
 	for _, pairs := range groups {
-		var keys [][]byte
-		for pair := range slices.Chunk(pairs, 2) {
-			keys = append(keys, pair[0])
-		}
-		if !isZero(c.ask("exists", keys...)) {
+		if c.countPresent(pairs) > 0 {
 			c.out.Boolean(false)
 			return
 		}
@@ -86,6 +84,38 @@ func remoteMsetnx(c *call) {
 		c.tell("mset", pairs...)
 	}
 	c.out.Boolean(true)
+}
+
+func remoteMsetex(c *call) {
+	m := parseMsetex(c)
+	groups := c.pairsByPartition(slices.Chunk(m.pairs, 2))
+	for _, pairs := range groups {
+		if (m.nx && c.countPresent(pairs) > 0) || (m.xx && c.countPresent(pairs) < len(pairs)/2) {
+			c.out.Boolean(false)
+			return
+		}
+	}
+	var expiry [][]byte
+	if m.keepTTL {
+		expiry = [][]byte{[]byte("keepttl")}
+	} else if m.at != 0 {
+		expiry = [][]byte{[]byte("pxat"), strconv.AppendInt(nil, m.at, 10)}
+	}
+	for _, pairs := range groups {
+		count := strconv.AppendInt(nil, int64(len(pairs)/2), 10)
+		c.tell("msetex", slices.Concat([][]byte{count}, pairs, expiry)...)
+	}
+	c.out.Boolean(true)
+}
+
+// countPresent returns how many of the keys in some pairs of one partition exist.
+func (c *call) countPresent(pairs [][]byte) int {
+	var keys [][]byte
+	for pair := range slices.Chunk(pairs, 2) {
+		keys = append(keys, pair[0])
+	}
+	count, _ := ParseInt(c.ask("exists", keys...).Text)
+	return int(count)
 }
 
 func remoteSmove(c *call) {

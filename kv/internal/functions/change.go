@@ -89,14 +89,17 @@ func (s *Set) Apply(c Change, register Registrar, w *reply.Writer) (next Set, er
 	return next, err
 }
 
+// ErrNoRoom begins the error of a change that exceeds its [Change.Room].
+var ErrNoRoom = errors.New("OOM the libraries do not fit into memory, and were not changed")
+
 // checkRoom refuses a successor that is larger than both the set and the [Change.Room].
 func (s *Set) checkRoom(next *Set, room int64) error {
 	needed := int64(next.MemoryBytes())
 	if room == 0 || needed <= max(room, int64(s.MemoryBytes())) {
 		return nil
 	}
-	return fmt.Errorf("OOM the libraries would take %d bytes of memory in each partition, but a node has room for only %d; "+
-		"nothing happened: delete libraries or keys, or raise --max-memory or --memory-budget", needed, room)
+	return fmt.Errorf("%w: they would take %d bytes in each partition, but a node has room for only %d; "+
+		"delete libraries or keys, or raise --max-memory or --memory-budget", ErrNoRoom, needed, room)
 }
 
 // successor returns the set that takes over the given libraries. It has the next version, unless no library has changed.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
@@ -43,6 +44,10 @@ func commandList(r *request) {
 		r.fail(redis.SyntaxError)
 		return
 	default:
+		if problem := checkLengths("pattern", filter[2:], kv.MaxPatternBytes); problem != "" {
+			r.fail(problem)
+			return
+		}
 		kind, value := strings.ToLower(string(filter[1])), bytes.ToLower(filter[2])
 		keep = func(c *command) bool {
 			return (kind == "pattern" && redis.Match(value, c.Name)) || (kind == "aclcat" && c.categories()&category.Named(string(value)) != 0)

@@ -128,6 +128,14 @@ func TestStatisticsOfCommandsAndErrors(t *testing.T) {
 	})
 }
 
+func TestListsOfNamesLimitTheirPatterns(t *testing.T) {
+	longest := strings.Repeat("*", 1024)
+	onStandalonePorts(t, func(_ *testing.T, e, _ *endpoint) {
+		e.expect("FUNCTION LIST LIBRARYNAME "+longest, `*""`, "FUNCTION LIST LIBRARYNAME *"+longest, "exceeds the limit of 1024",
+			"COMMAND LIST FILTERBY PATTERN "+longest, "msetex", "COMMAND LIST FILTERBY PATTERN *"+longest, "exceeds the limit of 1024")
+	})
+}
+
 func TestCommandsOfRedis8(t *testing.T) {
 	onStandalonePorts(t, func(_ *testing.T, e, _ *endpoint) {
 		e.expect("MSETEX 2 a 1 b 2 XX", "0", "MSETEX 2 a 1 b 2 NX EXAT 7258118400", "1", "MSETEX 2 c 3 b 4 NX", "0",

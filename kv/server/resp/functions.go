@@ -212,6 +212,10 @@ func functionList(r *request) {
 			pattern, hasPattern = bytes.Clone(r.args[i]), true
 		}
 	}
+	if problem := checkLengths("pattern", [][]byte{pattern}, kv.MaxPatternBytes); problem != "" {
+		r.fail(problem)
+		return
+	}
 	r.describeLibraries(func(libraries *functions.Set, w *reply.Writer) { libraries.List(w, pattern, withCode) })
 }
 

@@ -2,11 +2,13 @@ package resp_test
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
@@ -27,7 +29,7 @@ func TestLibrariesCannotStopWrites(t *testing.T) {
 		}
 		requireRefusal := func(what string, err error) {
 			t.Helper()
-			if !redis.HasErrorPrefix(err, "OOM the libraries would take") {
+			if !redis.HasErrorPrefix(err, "OOM the libraries do not fit") {
 				t.Fatalf("%d partitions, %s: got %v", partitions, what, err)
 			}
 			must(rdb.Set(ctx, "k", 1, 0).Result())(t)
@@ -40,6 +42,13 @@ func TestLibrariesCannotStopWrites(t *testing.T) {
 		must(0, load("c"))(t)
 		requireRefusal("a third library", load("a"))
 		requireRefusal("a restore", rdb.FunctionRestore(ctx, payload).Err())
+		_, err := rdb.TxPipelined(ctx, func(tx redis.Pipeliner) error {
+			tx.Set(ctx, "before", 1, 0)
+			return tx.FunctionRestore(ctx, payload).Err()
+		})
+		if written := must(rdb.Exists(ctx, "before").Result())(t); !strings.Contains(fmt.Sprint(err), "OOM") || written != 0 {
+			t.Errorf("%d partitions: a transaction with a restore has returned %v, and written %d keys", partitions, err, written)
+		}
 
 		must(rdb.FunctionDelete(ctx, "c").Result())(t)
 		must(rdb.Set(ctx, "data", strings.Repeat("v", memoryLimit/4), 0).Result())(t)
@@ -51,4 +60,15 @@ func TestLibrariesCannotStopWrites(t *testing.T) {
 		}
 		must(0, load("c"))(t) // the keys can be evicted
 	}
+}
+
+func TestInfoShowsTheMemoryOfLibraries(t *testing.T) {
+	t.Parallel()
+	const partitions, padding = 4, 10_000
+	ctx, rdb := t.Context(), single(t, &machine{redis: startNode(t, partitions)})
+	must(rdb.FunctionLoad(ctx, counterLibrary(1)+strings.Repeat(" ", padding)).Result())(t)
+	servertest.Await(t, "INFO counts the library in every partition", func() bool {
+		bytes, _ := strconv.Atoi(rdb.InfoMap(ctx, "memory").Item("Memory", "used_memory_functions"))
+		return bytes > 8*partitions*padding
+	})
 }
