@@ -219,6 +219,10 @@ func (c *spreadCommand) Run(args [][]byte, needed bool) redis.RemoteReply {
 	if problem := t.Translate(redis.Find(args), args, c.op.RESP3); problem != "" {
 		panic(problem) // the arguments have been checked
 	}
+	if needed && len(t.Ops) > 1 { // a round may depend on only so many results, so the keys must share one
+		t.Ops = nil
+		t.evaluate("", args, c.op.RESP3)
+	}
 	SetDB(t.Ops, c.op.DB)
 	results, writes := make([]Result, len(t.Ops)), p.writes
 	for i := range t.Ops {

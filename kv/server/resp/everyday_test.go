@@ -128,6 +128,20 @@ func TestStatisticsOfCommandsAndErrors(t *testing.T) {
 	})
 }
 
+// A round may depend on only 50,000 replies, so MSETEX and MSETNX must not ask for each key.
+func TestConditionalMsetsTakeManyKeys(t *testing.T) {
+	const keys = 50_001
+	var pairs strings.Builder
+	for i := range keys {
+		fmt.Fprintf(&pairs, " %d v", i)
+	}
+	msetex := fmt.Sprint("MSETEX ", keys, pairs.String())
+	onStandalonePorts(t, func(_ *testing.T, e, _ *endpoint) {
+		e.expect(msetex+" NX EXAT 7258118400", "1", "EXPIRETIME 50000", "7258118400", msetex+" XX", "1", "DEL 7", "1", msetex+" XX", "0")
+		e.expect("MSETNX"+pairs.String(), "0", "FLUSHALL", "OK", "MSETNX"+pairs.String(), "1")
+	})
+}
+
 func TestListsOfNamesLimitTheirPatterns(t *testing.T) {
 	longest := strings.Repeat("*", 1024)
 	onStandalonePorts(t, func(_ *testing.T, e, _ *endpoint) {
