@@ -17,7 +17,11 @@ import (
 
 // Commands returns the subcommands of this package.
 func Commands() []*cobra.Command {
-	return []*cobra.Command{newGet(), newPut(), newDel(), newIncr(), newCas()}
+	commands := []*cobra.Command{newGet(), newPut(), newDel(), newIncr(), newCas()}
+	for _, cmd := range commands {
+		addKeyFile(cmd)
+	}
+	return commands
 }
 
 // A keyCommand describes a subcommand that runs one operation on a key.
@@ -91,7 +95,7 @@ func newCas() *cobra.Command {
 		do: func(ctx context.Context, c *client.Client, args []string, out io.Writer) error {
 			swapped, err := c.CompareAndSet(ctx, args[0], []byte(args[1]), []byte(args[2]))
 			if err == nil && !swapped {
-				err = fmt.Errorf("key %q does not have the expected value", args[0])
+				err = fmt.Errorf("key %.200q does not have the expected value", args[0])
 			}
 			return err
 		},
