@@ -58,8 +58,8 @@ func (r *request) block(op kv.Op) {
 		r.fail(problem)
 		return
 	}
-	if op.Bytes() > maxBlockingBytes {
-		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes exceeds the limit of %d", op.Bytes(), maxBlockingBytes))
+	if bytes := op.Bytes() - len(op.Key); bytes > maxBlockingBytes { // the first key is also an argument
+		r.fail(fmt.Sprintf("ERR a blocking command of %d bytes exceeds the limit of %d", bytes, maxBlockingBytes))
 		return
 	}
 	// A blocked command must not hold memory that other connections wait for.

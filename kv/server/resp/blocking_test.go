@@ -110,7 +110,7 @@ func TestBlockingCommandsThatReturnImmediately(t *testing.T) {
 	play(t, []row{
 		{"BLPOP a b -1", "-ERR timeout is negative\r\n", ""},
 		{"*102\r\n$5\r\nBLPOP\r\n" + strings.Repeat("$11000\r\n"+strings.Repeat("q", 11000)+"\r\n", 100) + "$1\r\n0",
-			"-ERR a blocking command of 1111618 bytes exceeds the limit of 1048576\r\n", ""},
+			"-ERR a blocking command of 1100618 bytes exceeds the limit of 1048576\r\n", ""},
 		{"MULTI", "+OK\r\n", ""},
 		{"BLPOP q 0", "+QUEUED\r\n", ""},
 		{"EXEC", "*1\r\n*-1\r\n", "*1\r\n_\r\n"},
