@@ -9,7 +9,7 @@ import (
 )
 
 // ROLE and INFO give a cluster connection the roles of CLUSTER NODES. To other connections they present the cluster as one master
-// with replicas, which monitoring tools expect. Clients pass the number of replicas to WAIT, so it never exceeds what WAIT can count.
+// with replicas, which monitoring tools expect. Clients pass the number of replicas to WAIT, so it never exceeds a partition's followers.
 // All offsets are zero, because each partition has its own log.
 
 // A replication is a port's place among masters and replicas.
@@ -30,19 +30,17 @@ func (c *conn) replication() replication {
 	v := c.server.sentinel.view()
 	self, _ := v.Member(v.Self)
 	isSentinelReplica := self.Sentinel != "" && v.Master.ID != 0
-	var r replication
 	switch {
 	case c.followsRedirects() && !c.hidesCluster():
-		r = c.clusterReplication(v)
+		return c.clusterReplication(v)
 	case !c.atReplicaPort():
-		r = c.singleMasterReplication(v)
+		r := c.singleMasterReplication(v)
+		r.replicas = r.replicas[:min(len(r.replicas), max(runningReplicas(v.Map), 0))]
+		return r
 	case isSentinelReplica:
-		r = replication{isReplica: true, master: c.hostPortOf(v.Master.ID, v.Master.Standalone)}
-	default:
-		r = c.clusterReplication(v)
+		return replication{isReplica: true, master: c.hostPortOf(v.Master.ID, v.Master.Standalone)}
 	}
-	r.replicas = r.replicas[:min(len(r.replicas), max(runningReplicas(v.Map), 0))]
-	return r
+	return c.clusterReplication(v)
 }
 
 func (c *conn) clusterReplication(v sentinelView) (r replication) {

@@ -13,6 +13,8 @@ import (
 type replicaCounts struct {
 	reported []reportedCount
 	awaited  int // the reply to a WAIT for all replicas
+	// isDegraded is set if a node is down or may have a full disk. WAIT may then miss a replica of some other master.
+	isDegraded bool
 }
 
 type reportedCount struct {
@@ -44,7 +46,8 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 		}
 		return count
 	}
-	return replicaCounts{awaited: lastNumber(results[3]), reported: []reportedCount{
+	isDegraded := strings.Contains(port.nodes, ",fail") || c.Conditions.VolumeBytes > 0
+	return replicaCounts{awaited: lastNumber(results[3]), isDegraded: isDegraded, reported: []reportedCount{
 		{"connected_slaves", connected},
 		{"the lines of INFO", len(replicaInInfo.FindAllString(info, -1))},
 		{"ROLE", inRole},
@@ -57,7 +60,7 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 // the addresses in CLUSTER SLOTS, so that reply must name at least as many nodes as hold a write.
 func (v slotView) problemOfCounts() string {
 	for _, count := range v.counts.reported {
-		if count.replicas != v.counts.reported[0].replicas || count.replicas > v.counts.awaited {
+		if count.replicas != v.counts.reported[0].replicas || (count.replicas > v.counts.awaited && !v.counts.isDegraded) {
 			return fmt.Sprintf("reports the numbers of replicas %v, and WAIT returns %d", v.counts.reported, v.counts.awaited)
 		}
 	}
