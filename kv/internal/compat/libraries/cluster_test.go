@@ -247,9 +247,10 @@ func (n *redisNode) awaitReplication(t *testing.T) {
 
 // failOver promotes the node's replica if the node is a master, and then waits for three seconds.
 func (n *redisNode) failOver(t *testing.T) {
-	role := servertest.Dial(t, n.address).Do("ROLE").Items
-	if string(role[0].Text) == "master" {
-		replica := role[2].Items[0].Items
+	c := servertest.Dial(t, n.address)
+	if string(c.Do("ROLE").Items[0].Text) == "master" {
+		n.awaitReplication(t) // a replica that has just restarted reports its link before the master does
+		replica := c.Do("ROLE").Items[2].Items[0].Items
 		servertest.Dial(t, net.JoinHostPort(string(replica[0].Text), string(replica[1].Text))).Expect("CLUSTER FAILOVER", "+OK\r\n")
 		time.Sleep(3 * time.Second)
 	}
