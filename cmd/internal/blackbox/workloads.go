@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/caches"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/connections"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/drains"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/events"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/evictions"
@@ -110,6 +111,11 @@ var workloads = []workloadKind{
 		wanted: func(p plan.Plan) bool { return p.Work.Expiring > 0 && !p.Lasting.Enabled() && p.Seed%8 == 5 },
 	},
 	{
+		name: "drains", run: drains.Run, alone: true, allowsKeyOrder: true,
+		possible: mayDrain, needs: "a simulation with " + ampleResources,
+		wanted: func(p plan.Plan) bool { return p.Work.Scripts > 0 && !p.Lasting.Enabled() && p.Seed%16 == 6 },
+	},
+	{
 		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster,
 		possible: maySwitch, needs: "a directory group, no memory or volume limit, and " + newestLevel,
 	},
@@ -144,6 +150,8 @@ func mayTimeJobs(c driver.Conditions) bool {
 }
 
 func mayPurge(c driver.Conditions) bool { return c.Simulated && !c.WrongClocks && hasAmpleResources(c) }
+
+func mayDrain(c driver.Conditions) bool { return c.Simulated && hasAmpleResources(c) }
 
 func hasAmpleResources(c driver.Conditions) bool {
 	return c.AtNewestLevel() && !c.LimitsSpace() && c.UnreadBytes == 0 && c.FarRoundTrip == 0

@@ -155,11 +155,19 @@ func (c *client) drawChange() request {
 	return newRequest(driver.Write("FUNCTION", "LOAD", "REPLACE", loaded.text), step{action: replace, versions: loaded.versions}, "")
 }
 
-// drawInvalidChange returns a damaged payload, or a text that fails after it has registered its functions.
+// maxOversizedBytes is the highest memory limit that the workload tries to exceed with one library.
+const maxOversizedBytes = 256 << 10
+
+// drawInvalidChange returns a damaged payload, a library that exceeds the memory limit once it is compiled, or a text that fails after
+// it has registered its functions.
 func (c *client) drawInvalidChange(library int) request {
 	if len(c.payloads) > 0 && c.Rand.IntN(4) == 0 {
 		damaged := driver.Pick(c.Rand, c.payloads).text + "!"
 		return newRequest(driver.Write("FUNCTION", "RESTORE", damaged, "FLUSH"), step{action: invalid}, "payload")
+	}
+	if limit := c.Conditions.MemoryBytes + c.Conditions.ExtraMemoryBytes; limit > 0 && limit < maxOversizedBytes && c.Rand.IntN(2) == 0 {
+		oversized := fmt.Sprintf(libraryText, library, -1, strings.Repeat("p", limit/2))
+		return newRequest(driver.Write("FUNCTION", "LOAD", "REPLACE", oversized), step{action: invalid}, "OOM")
 	}
 	type flaw struct{ code, fails string }
 	f := driver.Pick(c.Rand, []flaw{{")", "Error compiling function"}, {"redis.call('PING')", "Error registering functions"}})

@@ -1,0 +1,119 @@
+// Package drains is the workload in which one script empties a queue, and needs more steps for it than a script starts with. Faults
+// then meet replicas in the middle of such a script, and replays that must grant the same steps.
+package drains
+
+import (
+	"fmt"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+)
+
+// DrainsComplete requires that a script removes a whole queue, and that a script which only deletes its own keys is undone.
+const DrainsComplete = "drains-complete"
+
+const jobs = 64
+
+// prelude defines work, which takes about 250,000 steps and little real time. It matches a long field with a long pattern.
+const prelude = `
+local queue = KEYS[1]
+local function work(times)
+	for i = 1, times do
+		redis.call('HSCAN', queue .. ':field', 0, 'MATCH', '*' .. ('x'):rep(500))
+	end
+end
+`
+
+// The scripts take the queue as their key, and the number of jobs as their argument. A drain uses about 142 million steps, and a
+// churn would use 150 million.
+const (
+	fill = prelude + `
+redis.call('HSET', queue .. ':field', ('f'):rep(2000), 1)
+for id = redis.call('LLEN', queue) + 1, tonumber(ARGV[1]) do
+	redis.call('SET', queue .. ':' .. id, ('j'):rep(2500))
+	redis.call('RPUSH', queue, id)
+end`
+	drain = prelude + `
+work(500)
+for _, id in ipairs(redis.call('LRANGE', queue, 0, -1)) do
+	redis.call('DEL', queue .. ':' .. id)
+	work(1)
+end
+redis.call('DEL', queue)`
+	churn = prelude + `
+redis.call('DEL', queue .. ':1')
+for i = 1, 600 do
+	redis.call('SET', queue .. ':own', ('j'):rep(2500))
+	redis.call('DEL', queue .. ':own')
+	work(1)
+end`
+	count = prelude + `
+local present = 0
+for id = 1, tonumber(ARGV[1]) do
+	present = present + redis.call('EXISTS', queue .. ':' .. id)
+end
+return {redis.call('LLEN', queue), present}`
+)
+
+// Run runs the workload and checks its replies.
+func Run(w *driver.Workload) {
+	const cycles = 3
+	var refusals []string // the queues whose drain has run out of steps
+	drained := 0
+	w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) {
+		for cycle := 0; (cycle < cycles || drained+len(refusals) == 0) && c.Working(); cycle++ {
+			queue := fmt.Sprintf("%s:{%d}", w.Name, cycle) // a command with an unknown outcome cannot disturb the next cycle
+			c.SleepUnless(c.DrawPause()+w.Duration/(2*cycles), c.Stopped)
+			switch r := runCycle(c, queue); {
+			case r.OK():
+				drained++
+			case driver.Mentions(r.Value, outOfSteps):
+				refusals = append(refusals, queue)
+			}
+		}
+	})
+	w.Join()
+	for _, queue := range refusals {
+		if w.KeyMoves == nil || len(w.KeyMoves(queue)) == 0 { // a script across partitions earns no steps
+			w.Failf(DrainsComplete, "the script that drains %s has run out of steps, although its keys have never moved", queue)
+		}
+	}
+	w.Require(drained > 0, "no queue was drained")
+}
+
+const outOfSteps = "budget of steps"
+
+// runCycle fills a queue, and returns the result of draining it.
+func runCycle(c *driver.Client, queue string) driver.Result {
+	if r := c.Do(driver.Write("EVAL", fill, 1, queue, jobs)); !r.OK() {
+		return r
+	}
+	if c.Rand.IntN(2) == 0 {
+		if r := c.Do(driver.Write("EVAL", churn, 1, queue).MayFail()); r.OK() {
+			c.Failf(DrainsComplete, "a script has earned steps by deleting the keys that it had created")
+		}
+		checkCounts(c, driver.Refused, c.Do(driver.Read("EVAL_RO", count, 1, queue, jobs)))
+	}
+	command := driver.Write("EVAL", drain, 1, queue)
+	r := c.Do(command.MayFail())
+	if r.Outcome == driver.Rejected && !driver.Mentions(r.Value, outOfSteps) {
+		c.Judge(command, r.Value)
+	}
+	checkCounts(c, r.Outcome, c.Do(driver.Read("EVAL_RO", count, 1, queue, jobs)))
+	return r
+}
+
+// checkCounts takes the outcome of a script that should have emptied a full queue, and the reply to the count after it.
+func checkCounts(c *driver.Client, outcome driver.Outcome, counts driver.Result) {
+	if !counts.OK() {
+		return
+	}
+	listed, present := driver.Number(counts.Items[0]), driver.Number(counts.Items[1])
+	isEmpty, isFull := listed == 0 && present == 0, listed == jobs && present == jobs
+	switch {
+	case outcome == driver.Succeeded && isEmpty:
+	case outcome == driver.Unknown && isEmpty:
+	case outcome != driver.Succeeded && isFull:
+	default:
+		c.Failf(DrainsComplete, "after a script with the outcome %v, a queue of %d jobs lists %d and holds %d", outcome, jobs, listed, present)
+	}
+}
