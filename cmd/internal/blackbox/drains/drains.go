@@ -66,7 +66,7 @@ func Run(w *driver.Workload) {
 			switch r := runCycle(c, queue); {
 			case r.OK():
 				drained++
-			case driver.Mentions(r.Value, outOfSteps):
+			case ranOutOfSteps(r):
 				refusals = append(refusals, queue)
 			}
 		}
@@ -80,7 +80,10 @@ func Run(w *driver.Workload) {
 	w.Require(drained > 0, "no queue was drained")
 }
 
-const outOfSteps = "budget of steps"
+// ranOutOfSteps reports whether a script's steps have ended, in its own code or in one of its commands.
+func ranOutOfSteps(r driver.Result) bool {
+	return driver.Mentions(r.Value, "budget of steps") || driver.Mentions(r.Value, "exceeds the work limit")
+}
 
 // runCycle fills a queue, and returns the result of draining it.
 func runCycle(c *driver.Client, queue string) driver.Result {
@@ -95,7 +98,7 @@ func runCycle(c *driver.Client, queue string) driver.Result {
 	}
 	command := driver.Write("EVAL", drain, 1, queue)
 	r := c.Do(command.MayFail())
-	if r.Outcome == driver.Rejected && !driver.Mentions(r.Value, outOfSteps) {
+	if r.Outcome == driver.Rejected && !ranOutOfSteps(r) {
 		c.Judge(command, r.Value)
 	}
 	checkCounts(c, r.Outcome, c.Do(driver.Read("EVAL_RO", count, 1, queue, jobs)))
