@@ -3736,6 +3736,39 @@
   bug: a change that is reversed before its first move leaves libraries in the unused groups
   package: kv/internal/coordinator
   checks: [TestEarlyReversalFreesTheCopiesOfLibraries]
+- id: FU10
+  bug: a library is loaded although it exceeds the memory limit
+  scenarios: [full-minorities]
+  checks: [libraries-linearizable]
+  frontend: true
+- id: FU11
+  bug: the room for libraries ignores that every partition holds a copy
+  package: kv/server/resp
+  checks: [TestLibrariesCannotStopWrites]
+- id: FU12
+  bug: the partition count rises although the new copies of the libraries do not fit
+  package: kv/controller
+  checks: [TestMorePartitionsNeedRoomForLibraries]
+
+# Scripts that remove data
+- id: RM01
+  bug: a script earns no steps by removing data
+  scenarios: [lua-scripts]
+  checks: [drains-complete]
+  frontend: true
+- id: RM02
+  bug: a script earns steps by deleting the keys that it has created
+  scenarios: [lua-scripts]
+  checks: [drains-complete]
+  frontend: true
+- id: RM03
+  bug: a script earns steps at a released feature level
+  package: kv
+  checks: [TestRemovalsEarnSteps]
+- id: RM04
+  bug: one large removal lets an endless loop run for much longer
+  package: kv
+  checks: [TestRemovalsEarnSteps]
 
 # The queue of a lock
 - id: LQ01
