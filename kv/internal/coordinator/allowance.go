@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"github.com/understudy-kv/understudy/kv"
-	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
@@ -45,11 +44,6 @@ func (r *round) countOperation(s *step, o *kv.Op) bool {
 // countResult reports whether the part at hand may use a true result.
 func (r *round) countResult(s *step, result *kv.Result) bool {
 	r.resultBytes += len(result.Value)
-	for _, key := range result.Keys {
-		if len(key) > level.ShortKeyBytes { // the steps of a script limit the shorter keys of its scans
-			r.resultBytes += len(key)
-		}
-	}
 	if !r.first {
 		return len(result.Value) <= r.scale.Bytes(maxRoundReplyBytes)
 	}
