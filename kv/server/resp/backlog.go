@@ -76,7 +76,7 @@ func (w *replyWriter) handOver() {
 	b.mu.Unlock()
 	if stuck {
 		w.queue.answered(w.sending.weight, w.sending.bytes)
-		w.releasePushes(w.sending.pushBytes)
+		w.queue.pushes.encoded = nil // the stuck write still holds them: see releaseStuckPushes
 		w.sending = output{}
 		go w.run()
 	}

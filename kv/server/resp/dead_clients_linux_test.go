@@ -1,13 +1,20 @@
 package resp
 
 import (
+	"crypto/tls"
+	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/understudy-kv/understudy/actors/socket"
+	"github.com/understudy-kv/understudy/actors/tcp"
+	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 )
 
@@ -45,4 +52,62 @@ func TestDeadHostIsClosedAndBusyHostIsNot(t *testing.T) {
 	if got := busy.ReceiveRaw(); len(got) < len(m.Payload) {
 		t.Errorf("the busy client has received %d bytes", len(got))
 	}
+}
+
+// A countingSocket counts how often the server asks what its client has acknowledged.
+type countingSocket struct {
+	net.Conn
+	polls *atomic.Int64
+}
+
+func (s countingSocket) Progress() socket.Progress {
+	s.polls.Add(1)
+	return socket.Progress{IsOpen: true}
+}
+
+// Without a confirmation or a renewal, the store returns the element.
+func TestPausedWorkerConfirmsNothingAndIsPolledRarely(t *testing.T) {
+	inVirtualTime(t, Config{}, func(t *testing.T, s *Server, _ *scriptedHub) {
+		f, polls := s.config.Store.(*fake), &atomic.Int64{}
+		f.turnOnRedelivery(1, "job")
+		near, far := net.Pipe()
+		s.accept(countingSocket{far, polls}, redisPort)
+		_, _ = io.WriteString(near, "RPOP q\r\n")
+		synctest.Wait()
+		ops := f.opsSoFar()
+		time.Sleep(longPause)
+		if sent := f.opsSoFar() - ops; sent != 0 || polls.Load() > 4*int64(longPause/time.Second) {
+			t.Errorf("%d operations were sent, and the socket was polled %d times", sent, polls.Load())
+		}
+		expectNext(t, near, bulkString("job"))
+		time.Sleep(2 * renewalInterval)
+		if kept := f.keptElements(); kept != 0 {
+			t.Errorf("%d elements are kept after the delivery", kept)
+		}
+	})
+}
+
+// A write with TLS cannot continue after a deadline.
+func TestPausedClientWithTLSContinues(t *testing.T) {
+	t.Parallel()
+	paths := tcptest.NewAuthority(t).Issue(t.TempDir(), tcptest.Leaf{})
+	certificate, err := tls.LoadX509KeyPair(paths.Cert, paths.Key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := socket.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, _ := start(t, Config{WriteTimeout: 20 * time.Millisecond, MemoryTimeout: 20 * time.Millisecond})
+	go s.Serve(tcp.Secure(l, &tls.Config{Certificates: []tls.Certificate{certificate}}, "", nil))
+	c, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{InsecureSkipVerify: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	value := strings.Repeat("v", 8<<20)
+	expect(t, c, servertest.Encode("SET", "k", value)+"GET k\r\n", "+OK\r\n")
+	time.Sleep(500 * time.Millisecond)
+	expectNext(t, c, bulkString(value))
 }

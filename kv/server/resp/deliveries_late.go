@@ -25,6 +25,7 @@ const (
 // lateness is the part of [unacknowledged] that this file needs. Its times are uptimes of the server.
 type lateness struct {
 	reviewedAt, renewedAt time.Duration
+	isStalled             bool          // at the last review, an element was due to return
 	stalledAt             time.Duration // when a stall was last counted
 	resetAt               time.Duration // or zero
 	sentBytes             int64         // what had left this host before the reset
@@ -53,7 +54,8 @@ func (w *replyWriter) reviewLate() {
 		u.renewedAt = now
 	}
 	waitsSince := max(oldest, u.renewedAt)
-	if now-waitsSince > kv.ConfirmationTime && waitsSince > u.stalledAt && waitsSince > s.disturbedAt(now) {
+	u.isStalled = now-waitsSince > kv.ConfirmationTime
+	if u.isStalled && waitsSince > u.stalledAt && waitsSince > s.disturbedAt(now) {
 		u.stalledAt = now
 		s.receipts.stalls.count(now)
 	}
@@ -64,7 +66,7 @@ func (w *replyWriter) reviewLate() {
 func (u *unacknowledged) skipsPoll(now time.Duration) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	return u.stalledAt > u.movedAt && now-u.reviewedAt < renewalInterval && !u.hasEnded
+	return u.isStalled && now-u.reviewedAt < renewalInterval && !u.hasEnded
 }
 
 // noteReadError notices a reset. If the client has closed the connection before a reply arrived, its host sends a reset too,

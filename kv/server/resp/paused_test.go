@@ -50,8 +50,10 @@ func published(payload string) string {
 	return "*3\r\n$7\r\nmessage\r\n$1\r\nc\r\n" + bulkString(payload)
 }
 
+// subscriberOf returns a subscriber whose socket reports that it sends nothing.
 func subscriberOf(t *testing.T, s *Server) net.Conn {
-	c := pipeTo(s)
+	c, far := net.Pipe()
+	s.accept(modelSocket{far, &modelClient{}}, redisPort)
 	expect(t, c, "SUBSCRIBE c\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n")
 	return c
 }
@@ -197,6 +199,37 @@ func fillWithPausedSubscribers(t *testing.T, s *Server, hub *scriptedHub) (count
 	return count
 }
 
+// The PINGs make the reader wait, so another goroutine continues to encode.
+func TestMessageInAStuckWriteKeepsItsMemory(t *testing.T) {
+	inVirtualTime(t, Config{MaxInFlight: 2}, func(t *testing.T, s *Server, hub *scriptedHub) {
+		const length = 8 << 20
+		c := subscriberOf(t, s)
+		synctest.Wait()
+		hub.receiver(0).Message(message(strings.Repeat("m", length)))
+		synctest.Wait()
+		go io.WriteString(c, strings.Repeat("PING\r\n", 10))
+		time.Sleep(longPause)
+		if held := s.Stats().HeldBytes; held < length {
+			t.Errorf("%d bytes are held for a message of %d", held, length)
+		}
+	})
+}
+
+// The fast client finds no room to run ahead, although the paused client holds only a small part of the pending limit.
+func TestPipelineThatFillsTheMemoryByItselfClosesNobody(t *testing.T) {
+	inVirtualTime(t, Config{MemoryBudget: tinyBudget}, func(t *testing.T, s *Server, _ *scriptedHub) {
+		paused, limit := pipeTo(s), s.memory.pool.pendingLimit()
+		expect(t, paused, "MULTI\r\n"+servertest.Encode("SET", "k", strings.Repeat("v", int(limit/4))), "+OK\r\n+QUEUED\r\n")
+		time.Sleep(longPause)
+		fast := &newConn(s, nil).account
+		if fast.tryAhead(limit) {
+			t.Fatal("the pipeline has got its memory")
+		}
+		time.Sleep(time.Second)
+		expect(t, paused, "EXEC\r\n", "*1\r\n+OK\r\n")
+	})
+}
+
 func TestPausedClientsMakeRoomForAPipeline(t *testing.T) {
 	inVirtualTime(t, Config{MemoryBudget: tinyBudget}, func(t *testing.T, s *Server, hub *scriptedHub) {
 		fillWithPausedSubscribers(t, s, hub)
@@ -205,6 +238,31 @@ func TestPausedClientsMakeRoomForAPipeline(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectNext(t, c, strings.Repeat("+PONG\r\n", count))
+		want := fmt.Sprintf("evicted_clients:%d\r\n", s.Stats().ClosedStalled)
+		if info := servertest.NewConn(t, c).DoInline("INFO stats"); s.Stats().ClosedStalled == 0 || !strings.Contains(info, want) {
+			t.Errorf("INFO lacks %q", want)
+		}
+	})
+}
+
+// The pool has room, but the unread replies of both clients exceed their limit.
+func TestPausedPipelineMakesRoomForAnother(t *testing.T) {
+	const limit = 1 << 20
+	inVirtualTime(t, Config{MemoryBudget: tinyBudget, MaxTotalUnreadBytes: limit}, func(t *testing.T, s *Server, _ *scriptedHub) {
+		m, echo := &model{T: t, server: s}, strings.Repeat("e", 1000)
+		count := limit * 2 / 3 / len(echo)
+		pipeline := []byte(strings.Repeat(servertest.Encode("ECHO", echo), count))
+		paused, other := m.connect(), m.connect()
+		if err := paused.send(pipeline); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(longPause)
+		mustHaveClosed(t, s, nil)
+		if err := other.send(pipeline); err != nil {
+			t.Fatal(err)
+		}
+		expectNext(t, other, strings.Repeat(bulkString(echo), count))
+		mustHaveClosed(t, s, map[string]uint64{"memory": 1})
 	})
 }
 
@@ -218,6 +276,25 @@ func TestPausedClientsMakeRoomForABurstOfMessages(t *testing.T) {
 			time.Sleep(stuckTime)
 		}
 		expectNext(t, c, strings.Repeat(published(strings.Repeat("n", length)), burst))
+	})
+}
+
+// The pool has room, but the messages of all clients exceed their limit.
+func TestPausedClientsMakeRoomForASubscriberThatKeepsUp(t *testing.T) {
+	inVirtualTime(t, Config{MemoryBudget: 512 << 20, MaxTotalUnreadBytes: 16 << 20}, func(t *testing.T, s *Server, hub *scriptedHub) {
+		const behind, length = 3, 1 << 20
+		subscriberOf(t, s)
+		hub.receiver(0).Message(message(strings.Repeat("m", 16<<20)))
+		time.Sleep(longPause)
+		c := subscriberOf(t, s)
+		for i := range 50 {
+			hub.receiver(1).Message(message(strings.Repeat("n", length)))
+			if i >= behind {
+				expectNext(t, c, published(strings.Repeat("n", length)))
+			}
+			time.Sleep(100 * time.Millisecond)
+		}
+		mustHaveClosed(t, s, map[string]uint64{"memory": 1})
 	})
 }
 

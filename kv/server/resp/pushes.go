@@ -120,18 +120,18 @@ type pushQueue struct {
 	held     atomic.Bool   // the pushes wait for the pop of a blocking command, which may have caused them
 
 	// These fields belong to the goroutine that encodes.
-	answered   uint64 // the number of the last request whose reply is encoded
-	resp3      bool   // the protocol of that reply
-	subscribed bool   // the last confirmation that is encoded left a subscription
+	answered   uint64       // the number of the last request whose reply is encoded
+	resp3      bool         // the protocol of that reply
+	subscribed bool         // the last confirmation that is encoded left a subscription
+	encoded    []pushCharge // the pushes that are being written
 
 	mu       sync.Mutex
 	waiting  []push
-	next     int          // in waiting, the first push that is not encoded
-	encoded  []pushCharge // the pushes that are being written
-	unsent   int          // size of the pushes that wait or are being written
-	kept     int          // size of the pushes that may still be in the backlog
-	strained time.Time    // when it began to exceed ownPushBytes, or zero
-	closed   bool         // further pushes are dropped
+	next     int       // in waiting, the first push that is not encoded
+	unsent   int       // size of the pushes that wait or are being written
+	kept     int       // size of the pushes that may still be in the backlog
+	strained time.Time // when it began to exceed ownPushBytes, or zero
+	closed   bool      // further pushes are dropped
 }
 
 // numberRequest makes all later pushes wait for the reply to r.
@@ -324,6 +324,18 @@ func (w *replyWriter) releasePushes(size int) {
 		q.kept += size
 	}
 	q.releaseEncoded(w.server)
+}
+
+// releaseStuckPushes is called when a write has ended during which another goroutine has begun to encode.
+func (w *replyWriter) releaseStuckPushes(size int, charges []pushCharge) {
+	q := &w.queue.pushes
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.unsent -= size
+	w.account.pace.returnedBytes.Add(int64(size))
+	for _, p := range charges {
+		w.server.chargePush(p.size, p.payload, -1)
+	}
 }
 
 // releaseEncoded returns the memory of the pushes that were encoded. The caller holds the lock.

@@ -287,6 +287,7 @@ func (w *replyWriter) send(out output) sendResult {
 	}
 	now := time.Now()
 	w.sending = out
+	pushes := w.queue.pushes.encoded
 	w.sendingSince.Store(now.UnixNano())
 	ok := true
 	for part := range out.parts() {
@@ -297,6 +298,7 @@ func (w *replyWriter) send(out output) sendResult {
 	}
 	if !w.sendingSince.CompareAndSwap(now.UnixNano(), 0) { // see handOver
 		w.account.releaseAll(&out.memory)
+		w.releaseStuckPushes(out.pushBytes, pushes)
 		if !ok {
 			w.backlog.abandon()
 		}

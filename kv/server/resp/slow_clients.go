@@ -112,7 +112,7 @@ func (s *Server) checkClients() {
 	w.slowBytes.Store(heldBy(slow))
 	if shortage > 0 || anyLacks {
 		if lacksOnlyPending && !anyLacks {
-			slow = pendingHolders(slow)
+			slow = p.pendingHolders(slow)
 		}
 		s.closeSlow(slow, max(shortage, p.size/8))
 		s.refuseStuckClaims()
@@ -123,10 +123,14 @@ func (s *Server) checkClients() {
 	}
 }
 
-// pendingHolders reduces holders to their pending memory.
-func pendingHolders(holders []holder) []holder {
+// pendingHolders reduces holders to their pending memory. If nobody waits, other clients only have shorter pipelines, and fast
+// clients can cause that by themselves. The holders are then spared unless they take half of the limit.
+func (p *pool) pendingHolders(holders []holder) []holder {
 	for i := range holders {
 		holders[i].bytes = holders[i].pendingBytes
+	}
+	if p.waiters.Load() == 0 && heldBy(holders) < p.pendingLimit()/2 {
+		return nil
 	}
 	return slices.DeleteFunc(holders, func(h holder) bool { return h.bytes == 0 })
 }
