@@ -1,5 +1,5 @@
 // Package laggards is the workload for clients that send or read slowly, or stop, beside a job queue on the same node. At first they
-// hold almost no memory. Then two of them fill the memory for unfinished commands, if the run has small thresholds.
+// hold little memory, in most runs for minutes. Then two of them fill the memory for unfinished commands, if the run has small thresholds.
 package laggards
 
 import (
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -24,8 +25,10 @@ const (
 	usualTime = 1500 * time.Millisecond
 	// startTime is more than the first leaders hold back pops.
 	startTime = 3 * time.Second
-	// roomyTime is how long the laggards hold little.
+	// roomyTime is the shortest time for which the laggards hold little.
 	roomyTime = 2 * slowTime
+	// shortestPause and longestPause limit how much longer that time is in a run with long pauses.
+	shortestPause, longestPause = time.Minute, 3 * time.Minute
 	// hogs is how many laggards then hold much. A node may have to close one before it reads enough of the next.
 	hogs = 2
 	// crowdedTime is how long the jobs continue after that.
@@ -61,12 +64,24 @@ func Run(base *driver.Workload) {
 		return
 	}
 	w.Sleep(startTime)
+	longPause := shortestPause + time.Duration(w.Rand.Int64N(int64(longestPause-shortestPause)))
 	w.hogsAt = w.Now() + roomyTime
-	for range 3 {
-		w.Spawn(w.options, w.announce)
+	earlyHogs := 0
+	switch w.Rand.IntN(4) {
+	case 0: // the pauses are short
+	case 1:
+		w.hogsAt += longPause
+		w.Spawn(w.options, w.hogEarly)
+		w.Sleep(longPause + roomyTime)
+		earlyHogs = 1
+	default:
+		w.hogsAt += longPause
+		w.startPausers()
 	}
-	w.Spawn(w.options, w.readLate)
-	for range hogs {
+	if earlyHogs == 0 {
+		w.startLaggards()
+	}
+	for range hogs - earlyHogs {
 		w.Spawn(w.options, w.hog)
 	}
 	for range 2 {
@@ -77,10 +92,19 @@ func Run(base *driver.Workload) {
 	w.Require(len(w.steps) > 0, "no job has run")
 }
 
-// announce begins a command that would take much of the node's memory, and then sends a byte now and then.
+// startLaggards starts the clients that hold almost no memory.
+func (w *workload) startLaggards() {
+	for range 3 {
+		w.Spawn(w.options, w.announce)
+	}
+	w.Spawn(w.options, w.readLate)
+}
+
+// announce begins a command that would take much of the node's memory, and later sends a byte now and then.
 func (w *workload) announce(c *driver.Client) {
 	const bytes = 30 << 20
 	if c.Connect() && c.Transmit(fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n", bytes)) {
+		w.Sleep(w.hogsAt - roomyTime - w.Now()) // the bytes of minutes would fill the smallest memory
 		w.trickle(c, w.hogsAt)
 		if !staysOpen(c) {
 			w.Failf(LaggardsHarmNobody, "client %s was closed although it had sent only a few bytes of its command", c.Name)
@@ -124,19 +148,36 @@ func (w *workload) readLate(c *driver.Client) {
 
 // hog queues a long transaction, and then either stalls or trickles.
 func (w *workload) hog(c *driver.Client) {
-	const writes = 64
 	w.Sleep(w.hogsAt - w.Now())
-	commands := []driver.Command{driver.Read("MULTI")}
-	for range writes {
-		commands = append(commands, driver.Write("SET", w.Name+":never", w.value[:min(len(w.value), 16<<10)]))
-	}
-	if !c.Connect() || !c.Transmit(append(driver.Encode(commands), "*2\r\n$4\r\nECHO\r\n$100\r\n"...)) {
+	if !w.queueLongTransaction(c) {
 		return
 	}
 	if c.Rand.IntN(2) == 0 {
 		w.trickle(c, w.hogsAt+crowdedTime)
 	}
 	w.Sleep(w.hogsAt + crowdedTime + slowTime - w.Now())
+}
+
+// hogEarly queues a long transaction while it is the only client, and then stalls for the rest of the run.
+func (w *workload) hogEarly(c *driver.Client) {
+	if !w.queueLongTransaction(c) {
+		return
+	}
+	c.Listen(w.hogsAt-slowTime-w.Now(), func(reply.Value) bool { return false })
+	if c.Conn == nil {
+		w.Failf(PausedClientsKept, "client %s was closed in a long transaction, although it was the only client", c.Name)
+	}
+	w.Sleep(w.hogsAt + crowdedTime + slowTime - w.Now())
+}
+
+// queueLongTransaction stops in the middle of the transaction's last command. It reports false if the connection fails.
+func (w *workload) queueLongTransaction(c *driver.Client) bool {
+	const writes = 64
+	commands := []driver.Command{driver.Read("MULTI")}
+	for range writes {
+		commands = append(commands, driver.Write("SET", w.Name+":never", w.value[:min(len(w.value), 16<<10)]))
+	}
+	return c.Connect() && c.Transmit(append(driver.Encode(commands), "*2\r\n$4\r\nECHO\r\n$100\r\n"...))
 }
 
 // work passes jobs through a queue of its own.
@@ -152,7 +193,7 @@ func (w *workload) work(c *driver.Client) {
 	for w.Now() < w.hogsAt+crowdedTime && !w.Canceled() {
 		w.do(c, driver.Pick(c.Rand, pushes)...)
 		w.do(c, driver.Write("BRPOP", queue, 1).Blocking(time.Second))
-		c.SleepAbout(pause)
+		c.SleepAbout(max(pause, (w.hogsAt-w.Now())/8))
 	}
 }
 

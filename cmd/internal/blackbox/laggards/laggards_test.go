@@ -31,3 +31,21 @@ func TestJudge(t *testing.T) {
 		}
 	}
 }
+
+func TestProblemOfAPause(t *testing.T) {
+	for _, test := range []struct {
+		name                   string
+		got                    []string
+		underPressure, isWrong bool
+	}{
+		{"all replies", []string{"a", "b"}, false, false},
+		{"a close without need", []string{"a"}, false, true},
+		{"a close under pressure", []string{"a"}, true, false},
+		{"a gap under pressure", []string{"b"}, true, true},
+	} {
+		problem := pause{want: []string{"a", "b"}, got: test.got, underPressure: test.underPressure}.problem()
+		if (problem != "") != test.isWrong {
+			t.Errorf("%s: the problem is %q", test.name, problem)
+		}
+	}
+}
