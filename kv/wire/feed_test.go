@@ -48,3 +48,16 @@ func TestEarlierReleasesLearnThatTheyHaveLostALongName(t *testing.T) {
 		t.Errorf("they see %d events with the names %.20q, lost=%t", kinds, names, lost)
 	}
 }
+
+func FuzzDecodeFeedBatch(f *testing.F) {
+	f.Add(field.AppendElement(nil, 29, appendEvent(nil, kv.Event{Kind: kv.KeyChanged, Name: "key"}, nil)))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := DecodeFeedBatch(b)
+		if err != nil {
+			return
+		}
+		if again, err := DecodeFeedBatch(m.AppendTo(nil)); err != nil || len(again.Events) != len(m.Events) {
+			t.Errorf("%v has become %v: %v", m, again, err)
+		}
+	})
+}

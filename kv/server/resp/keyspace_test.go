@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -130,6 +131,22 @@ func TestKeysPagesThroughPartitions(t *testing.T) {
 	}
 	if len(seen) != keys {
 		t.Errorf("KEYS returned %d distinct keys, want %d", len(seen), keys)
+	}
+}
+
+func TestAScanOfManyPartitionsStopsAtItsMemory(t *testing.T) {
+	const keysPerPage = 48 // stands for the short pages of many partitions
+	f, key := newFake(), make([]byte, kv.MaxKeyBytes)
+	f.late = func(calls []*router.Call) {
+		for _, c := range calls {
+			c.Results[0].Keys = slices.Repeat([][]byte{key}, keysPerPage)
+		}
+		finish(calls)
+	}
+	_, address := start(t, Config{Store: f, MemoryBudget: 512 << 20})
+	page := servertest.Dial(t, address).Do("SCAN", "0", "COUNT", "1000")
+	if len(page.Items) != 2 || string(page.Items[0].Text) == "0" || len(page.Items[1].Items) != keysPerPage {
+		t.Errorf("got %.100v", fmt.Sprint(page))
 	}
 }
 
