@@ -3829,3 +3829,46 @@
   bug: a client logs in with its first password for ever
   package: client
   checks: [TestRunningClientTakesNewPassword]
+
+# Long keys
+- id: KY01
+  bug: a long key is the bound of a move
+  package: kv/internal/coordinator
+  checks: [TestKeysWithAVeryLongCommonPrefixMoveInManyRounds]
+- id: KY02
+  bug: a layout places a long key by its bytes, while moves follow its position
+  scenarios: [long-keys]
+  checks: [keys-have-one-owner]
+- id: KY03
+  bug: a range holds a long key by its bytes, while stores export it by its position
+  scenarios: [long-keys]
+  checks: [keys-have-one-owner, linearizability]
+- id: KY04
+  bug: a store accepts long keys below their feature level
+  package: kv
+  checks: [TestLongKeysNeedTheirLevel]
+- id: KY05
+  bug: a script of a released level places a refused key by its position
+  package: kv
+  checks: [TestARefusedLongKeyIsPlacedByItsBytes]
+- id: KY06
+  bug: released clients are sent names for which they reject a batch
+  package: kv/wire
+  checks: [TestEarlierReleasesLearnThatTheyHaveLostALongName]
+- id: KY07
+  bug: the length of a removed key overflows
+  package: kv
+  checks: [TestWatchNoticesALongKeyThatCameAndWent]
+- id: KY08
+  bug: scans retain hundreds of long keys in each partition
+  package: kv
+  checks: [TestScansRetainFewLongKeys]
+- id: KY09
+  bug: a snapshot with a long key cannot be loaded
+  package: kv
+  checks: [TestLongKeysNeedTheirLevel]
+- id: KY10
+  bug: the notifications and invalidations of long keys are dropped
+  scenarios: [long-keys]
+  checks: [events-complete, caches-invalidated, invalidations-prompt]
+  frontend: true
