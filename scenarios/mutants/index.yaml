@@ -2939,6 +2939,42 @@
   checks: [TestSmallClaimsNeitherStarveALargeClaimNorWaitForIt]
 
 # Growth and healing of full clusters
+- id: PA01
+  bug: a client that does not read for 30 seconds is closed
+  scenarios: [calm-features]
+  checks: [paused-clients-kept]
+  frontend: true
+- id: PA02
+  bug: a client that pauses in a long command or transaction is closed
+  scenarios: [calm-features]
+  checks: [paused-clients-kept]
+  frontend: true
+- id: PA03
+  bug: a blocked client with many commands behind its pop is closed after 30 seconds
+  scenarios: [calm-features]
+  checks: [paused-clients-kept]
+  frontend: true
+- id: PA04
+  bug: a blocked client that has left behind many commands takes a job
+  scenarios: [calm-features]
+  checks: [paused-clients-kept]
+  frontend: true
+- id: PA05
+  bug: a dead host is not noticed while the node waits for it
+  package: kv/server/resp
+  checks: [TestDeadHostIsClosedAndBusyHostIsNot]
+- id: PA06
+  bug: a connection that has to end waits for its client forever
+  package: kv/server/resp
+  checks: [TestConnectionThatHasToEndDoesNotWaitForItsClient]
+- id: PA07
+  bug: paused clients keep the memory that another client's pipeline needs
+  package: kv/server/resp
+  checks: [TestPausedPipelineMakesRoomForAnother]
+- id: PA08
+  bug: a burst closes a subscriber instead of the paused clients that fill the memory
+  package: kv/server/resp
+  checks: [TestPausedClientsMakeRoomForABurstOfMessages]
 - id: FC01
   bug: a full node refuses the keys that move between its own partitions
   scenarios: [growing-full-memory]
