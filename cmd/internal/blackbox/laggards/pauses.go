@@ -123,7 +123,7 @@ func (w *workload) pauseSubscribed(c *driver.Client) {
 
 // blockWithInput sends a blocking pop, and more input behind it than a node parses meanwhile. Empty lines get no replies.
 func blockWithInput(c *driver.Client) {
-	const inputBytes = 80 << 10
+	const inputBytes = 256 << 10
 	pop, ping := driver.Encode([]driver.Command{driver.Write("BLPOP", c.Name, 0)}), driver.Encode([]driver.Command{driver.Read("PING")})
 	c.Transmit(slices.Concat(pop, []byte(strings.Repeat("\r\n", inputBytes/2)), ping))
 }
