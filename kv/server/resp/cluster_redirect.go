@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -20,6 +21,9 @@ const (
 	// new leader within one survey by its client, which takes half of this time. Until then the new leader would send them
 	// back, and libraries give up after a few redirects.
 	newLeaderTime = time.Second
+	// reconnectTime is how long commands are forwarded, in strict mode, to a new leader that has just returned. valkey-glide pauses for
+	// almost that long between its attempts to reach a node that it knows, and fails the commands that are sent there meanwhile.
+	reconnectTime = 4 * time.Second
 	// movedTime is how long a stopping node sends MOVED. Some libraries reload their slots only after that error, and not
 	// when a node refuses connections.
 	movedTime = 3 * time.Second
@@ -46,7 +50,7 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 	if isReplicaRead := c.options.readonly && !spec.Is(redis.Write); isReplicaRead && !isServedHere && c.isStrict() {
 		isServedHere = leader.ID == c.shardMaster(m) || (c.atReplicaPort() && c.server.isolated.Load())
 	}
-	if isServedHere || seen.changes[m.Partition(slot)].isRecent() {
+	if isServedHere || time.Now().Before(seen.changes[m.Partition(slot)].redirectAt) {
 		return ""
 	}
 	c.server.redirectedAt.Store(int64(c.server.uptime()))
@@ -69,16 +73,16 @@ func (s *Server) AwaitRedirects(ctx context.Context, moved bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxMovedTime)
 	defer cancel()
-	var lostAt time.Time
+	var redirectAt time.Time
+	if moved {
+		redirectAt = time.Now().Add(newLeaderTime)
+	}
 	for _, change := range s.leaders.record(s.config.Store.Map()).changes {
-		if change.from == s.config.Self && change.at.After(lostAt) {
-			lostAt = change.at
+		if change.from == s.config.Self && change.redirectAt.After(redirectAt) {
+			redirectAt = change.redirectAt
 		}
 	}
-	if moved {
-		lostAt = time.Now()
-	}
-	if remaining := time.Until(lostAt.Add(newLeaderTime + movedTime)); remaining > 0 {
+	if remaining := time.Until(redirectAt.Add(movedTime)); remaining > 0 {
 		sleep(ctx, remaining)
 	}
 	for s.config.StrictCluster && s.hasJustRedirected() && ctx.Err() == nil {
@@ -93,7 +97,37 @@ func (s *Server) hasJustRedirected() bool {
 
 // A leaderHistory records when each partition's leader last changed. It uses the monotonic clock, because the stamps of
 // the maps stand still after the cluster's wall clock was ahead.
-type leaderHistory struct{ newest atomic.Pointer[leadersSeen] }
+type leaderHistory struct {
+	newest atomic.Pointer[leadersSeen]
+
+	mu          sync.Mutex
+	unreachable []actors.NodeID
+	returnedAt  map[ring.NodeID]time.Time
+}
+
+// noteUnreachable records the return of the nodes that were unreachable before.
+func (h *leaderHistory) noteUnreachable(nodes []actors.NodeID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.returnedAt == nil {
+		h.returnedAt = map[ring.NodeID]time.Time{}
+	}
+	for _, node := range h.unreachable {
+		if !slices.Contains(nodes, node) {
+			h.returnedAt[ring.NodeID(node)] = time.Now()
+		}
+	}
+	h.unreachable = nodes
+}
+
+// newChange returns a change of a partition's leader that happens now.
+func (h *leaderHistory) newChange(from, to ring.NodeID) leaderChange {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	now := time.Now()
+	forwardTime := max(newLeaderTime, h.returnedAt[to].Add(reconnectTime).Sub(now))
+	return leaderChange{from: from, at: now, redirectAt: now.Add(forwardTime)}
+}
 
 type leadersSeen struct {
 	stamp   raft.Stamp // of the map
@@ -106,6 +140,8 @@ type leadersSeen struct {
 type leaderChange struct {
 	from ring.NodeID // the last known leader before the change
 	at   time.Time
+	// redirectAt is when clients are first sent to the new leader.
+	redirectAt time.Time
 	// earlier is the change before this one, while no leader is known. It applies again if the same leader returns.
 	earlier *leaderChange
 }
@@ -116,13 +152,13 @@ func (c leaderChange) isRecent() bool { return time.Since(c.at) < newLeaderTime 
 func (h *leaderHistory) record(m wire.ClusterMap) *leadersSeen {
 	seen := h.newest.Load()
 	if seen == nil || seen.stamp != m.Stamp || seen.epoch != m.Epoch || !slices.Equal(seen.leaders, m.Leaders) {
-		seen = nextLeadersSeen(seen, m)
+		seen = h.next(seen, m)
 		h.newest.Store(seen)
 	}
 	return seen
 }
 
-func nextLeadersSeen(before *leadersSeen, m wire.ClusterMap) *leadersSeen {
+func (h *leaderHistory) next(before *leadersSeen, m wire.ClusterMap) *leadersSeen {
 	seen := &leadersSeen{
 		stamp: m.Stamp, epoch: m.Epoch, leaders: m.Leaders, changes: make([]leaderChange, len(m.Leaders)),
 		pairing: sync.OnceValue(func() pairing { return pairReplicas(m) }),
@@ -133,11 +169,12 @@ func nextLeadersSeen(before *leadersSeen, m wire.ClusterMap) *leadersSeen {
 		case before.leaders[i] == leader:
 			seen.changes[i] = before.changes[i]
 		case leader == 0:
-			seen.changes[i] = leaderChange{from: before.leaders[i], at: time.Now(), earlier: &before.changes[i]}
+			seen.changes[i] = h.newChange(before.leaders[i], 0)
+			seen.changes[i].earlier = &before.changes[i]
 		case before.leaders[i] == 0 && before.changes[i].from == leader:
 			seen.changes[i] = *before.changes[i].earlier
 		default:
-			seen.changes[i] = leaderChange{from: cmp.Or(before.leaders[i], before.changes[i].from), at: time.Now()}
+			seen.changes[i] = h.newChange(cmp.Or(before.leaders[i], before.changes[i].from), leader)
 		}
 	}
 	return seen

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
@@ -104,6 +105,23 @@ func TestUnreachableStandbyCountsUntilItIsDown(t *testing.T) {
 	c := servertest.Dial(t, address)
 	if inInfo, inNodes := replicasAt(t, c), replicasInClusterCommands(t, c)["NODES"]; len(inNodes) != 2 || !slices.Equal(inInfo, inNodes) {
 		t.Errorf("INFO lists %q, and CLUSTER NODES lists %q", inInfo, inNodes)
+	}
+}
+
+// A library that knows a node as a replica may still be pausing between its attempts to reconnect.
+func TestMovedWaitsForLeaderThatHasJustReturned(t *testing.T) {
+	store := newFake()
+	s, address := start(t, Config{Store: store, StrictCluster: true})
+	s.serviceChanged(router.Service{Unreachable: []actors.NodeID{2}})
+	returned := time.Now()
+	s.serviceChanged(router.Service{})
+	store.mu.Lock()
+	store.nodes.Leaders = []ring.NodeID{2, 1, 2, 3}
+	store.mu.Unlock()
+	c := servertest.Dial(t, address)
+	servertest.Await(t, "a redirect", func() bool { return strings.HasPrefix(c.DoInline("GET "+keyOf(0)), "-MOVED") })
+	if after := time.Since(returned); after < reconnectTime {
+		t.Errorf("the client was redirected %v after the node's return", after)
 	}
 }
 

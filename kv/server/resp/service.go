@@ -18,6 +18,9 @@ func (s *Server) serviceChanged(next router.Service) {
 	s.sentinel.judge.SetService(next)
 	s.sentinel.troubled.Store(next.Troubled)
 	s.noteCheck(next)
+	if s.config.StrictCluster {
+		s.leaders.noteUnreachable(next.Unreachable)
+	}
 	s.leaders.record(s.config.Store.Map()) // otherwise a change would count from the next command
 	s.mastership.wake()
 	if isolated := next.CutOff || next.OutOfService; s.isolated.Swap(isolated) != isolated && isolated {
