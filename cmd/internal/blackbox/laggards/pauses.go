@@ -35,12 +35,12 @@ func (p pause) problem() string {
 	return ""
 }
 
-// startPausers starts one client for each way to pause.
+// startPausers starts clients that pause in every way.
 func (w *workload) startPausers() {
 	options := w.options
 	options.Protocol = 2
 	for _, pauser := range []func(*driver.Client){w.pauseInCommand, w.pauseInTransaction, w.pauseInPipeline, w.pauseSubscribed,
-		w.pauseBlocked, w.leaveBlocked} {
+		w.pauseBlocked, w.leaveBlocked, w.pauseBlocked} {
 		w.Spawn(options, func(c *driver.Client) {
 			if c.Connect() {
 				pauser(c)
