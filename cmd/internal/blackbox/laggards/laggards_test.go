@@ -32,20 +32,24 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestProblemOfAPause(t *testing.T) {
+func TestJudgePause(t *testing.T) {
 	for _, test := range []struct {
-		name                   string
-		got                    []string
-		underPressure, isWrong bool
+		name          string
+		got           []string
+		underPressure bool
+		want          string
 	}{
-		{"all replies", []string{"a", "b"}, false, false},
-		{"a close without need", []string{"a"}, false, true},
-		{"a close under pressure", []string{"a"}, true, false},
-		{"a gap under pressure", []string{"b"}, true, true},
+		{"all replies", []string{"a", "b"}, false, ""},
+		{"a close without need", []string{"a"}, false, PausedClientsKept},
+		{"a close under pressure", []string{"a"}, true, ""},
+		{"a gap under pressure", []string{"b"}, true, PausedClientsKept},
 	} {
-		problem := pause{want: []string{"a", "b"}, got: test.got, underPressure: test.underPressure}.problem()
-		if (problem != "") != test.isWrong {
-			t.Errorf("%s: the problem is %q", test.name, problem)
+		p, got := pause{want: []string{"a", "b"}, got: test.got, underPressure: test.underPressure}, ""
+		for _, v := range p.judge("client", 0) {
+			got = v.Check
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
 }

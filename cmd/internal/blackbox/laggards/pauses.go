@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/check"
 )
 
 // PausedClientsKept requires that a client which pauses for minutes gets all its replies and messages, unless others need its
@@ -22,17 +23,21 @@ type pause struct {
 	want, got     []string // the replies and messages; got is shorter if the connection has ended
 }
 
-// problem returns what is wrong with the outcome of a pause, or "".
-func (p pause) problem() string {
+// judge checks the outcome of a client's pause.
+func (p pause) judge(client string, now time.Duration) []check.Violation {
+	violation := func(format string, args ...any) []check.Violation {
+		return []check.Violation{driver.NewViolation(PausedClientsKept, now, "client %s has paused for %v %s, and %s",
+			client, p.length.Round(time.Second), p.name, fmt.Sprintf(format, args...))}
+	}
 	for i, got := range p.got {
 		if got != p.want[i] {
-			return fmt.Sprintf("reply %d is %s instead of %s", i+1, driver.Shorten(got), driver.Shorten(p.want[i]))
+			return violation("reply %d is %s instead of %s", i+1, driver.Shorten(got), driver.Shorten(p.want[i]))
 		}
 	}
 	if len(p.got) < len(p.want) && !p.underPressure {
-		return fmt.Sprintf("only %d of %d replies have arrived, although nobody needed memory", len(p.got), len(p.want))
+		return violation("only %d of %d replies have arrived, although nobody needed memory", len(p.got), len(p.want))
 	}
-	return ""
+	return nil
 }
 
 // startPausers starts clients that pause in every way.
@@ -64,9 +69,7 @@ func (w *workload) pauseAndContinue(c *driver.Client, name string, resume func()
 		p.got = append(p.got, textOf(v))
 		return len(p.got) == len(p.want)
 	})
-	if problem := p.problem(); problem != "" {
-		w.Failf(PausedClientsKept, "client %s has paused for %v %s, and %s", c.Name, p.length.Round(time.Second), p.name, problem)
-	}
+	w.Fail(p.judge(c.Name, c.Now())...)
 }
 
 // textOf returns the strings or the number of a reply.
