@@ -58,10 +58,6 @@ func (s *Store) placeOf(key []byte) (owned, locked bool) {
 	// Below that level a long key is refused, but its place decides which error is logged. It has no position there, and lies in
 	// the ranges that hold its beginning.
 	beginning, layout := key[:shortKeyBytes], s.place.current()
-	if layout.Changing() && string(beginning) >= layout.From && string(beginning) < layout.Until {
-		layout.Count, layout.Rules = layout.Next, layout.NextRules
-	}
-	layout = ring.Layout{Count: layout.Count, Rules: layout.Rules}
 	isMoving := s.locks.keyRange != nil && s.locks.keyRange.Holds(beginning)
-	return layout.Locate(key) == s.place.partition, isMoving || s.locks.all
+	return layout.LocateAt(beginning, ring.Slot(key)) == s.place.partition, isMoving || s.locks.all
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/understudy-kv/understudy/kv/internal/removals"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -160,6 +161,11 @@ func TestWatchNoticesALongKeyThatCameAndWent(t *testing.T) {
 		c.eval(op(Delete, key, ""))
 	}
 	c.store = loaded(t, c.store, all(c.store.Snapshot(), 1<<20))
+	for i := range 4 * removals.Buckets {
+		if key := fmt.Append(nil, "other", i); c.store.cameAndWent(key, since) {
+			t.Fatalf("%s counts as removed", key)
+		}
+	}
 	for _, key := range append(keys, padded("untouched", MaxKeyBytes)) {
 		guard := Op{Kind: Require, Key: []byte(key), Since: since}.ForWatch()
 		if code := c.eval(Op{Kind: Begin}, guard).Code; (code == OK) == slices.Contains(keys, key) {

@@ -98,10 +98,10 @@ func (s *Store) importRemovals(o *Op) Result {
 }
 
 // leavesUnder returns a test for the keys of a range that a layout gives to other partitions.
-func (s *Store) leavesUnder(l ring.Layout, keys KeyRange) func(key []byte) bool {
-	return func(key []byte) bool {
+func (s *Store) leavesUnder(l ring.Layout, keys KeyRange) func(removals.Key) bool {
+	return func(key removals.Key) bool {
 		s.pace(1)
-		return keys.Holds(key) && l.Locate(key) != s.place.partition
+		return keys.Holds(key.Position()) && key.Locate(&l) != s.place.partition
 	}
 }
 

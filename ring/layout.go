@@ -58,6 +58,18 @@ func (l *Layout) Locate(key []byte) int {
 	return Partition(Slot(key), count)
 }
 
+// LocateAt is [Layout.Locate] for a key of which only the [Position] and the slot are known.
+func (l *Layout) LocateAt(position []byte, slot uint16) int {
+	count, rules := l.Count, l.Rules
+	if l.Changing() && l.hasInRange(position) {
+		count, rules = l.Next, l.NextRules
+	}
+	if rule, matches := rules.Match(position); matches {
+		slot = rule.Slot
+	}
+	return Partition(slot, count)
+}
+
 func (l *Layout) hasInRange(position []byte) bool {
 	return string(position) >= l.From && string(position) < l.Until
 }

@@ -67,11 +67,14 @@ func (c *call) findConsumer(s *stream, g collection.Group, name []byte) (_ colle
 	return s.Consumer(g, string(name))
 }
 
+// cutName shortens an argument that an error quotes. Keys stay whole, because [KeyWithoutGroup] looks for them.
+func cutName(arg []byte) []byte { return arg[:min(len(arg), maxGroupNameBytes)] }
+
 // failNaming is failWith for a detail that quotes arguments.
 func (c *call) failNaming(text, format string, args ...[]byte) {
 	quoted := make([]any, len(args))
 	for i, arg := range args {
-		quoted[i] = cString(arg[:min(len(arg), maxGroupNameBytes)])
+		quoted[i] = cString(arg)
 	}
 	detail := fmt.Sprintf(format, quoted...)
 	c.requireRoom(len(detail))
@@ -83,7 +86,7 @@ func (c *call) failNaming(text, format string, args ...[]byte) {
 func (c *call) groupAt(s *stream, key, name []byte, context string) collection.Group {
 	g, found := c.findGroup(s, name)
 	if !found {
-		c.failNaming(noKeyOrGroup, "'%s' or consumer group '%s'"+context, key, name)
+		c.failNaming(noKeyOrGroup, "'%s' or consumer group '%s'"+context, key, cutName(name))
 	}
 	return g
 }
@@ -92,7 +95,7 @@ func (c *call) groupAt(s *stream, key, name []byte, context string) collection.G
 func (c *call) namedGroup(s *stream) collection.Group {
 	g, found := c.findGroup(s, c.args[3])
 	if !found {
-		c.failNaming(noGroup, "'%s' for key name '%s'", c.args[3], c.args[2])
+		c.failNaming(noGroup, "'%s' for key name '%s'", cutName(c.args[3]), c.args[2])
 	}
 	return g
 }
@@ -101,7 +104,7 @@ func (c *call) namedGroup(s *stream) collection.Group {
 func (c *call) requireSubcommandSyntax(ok bool) {
 	if !ok {
 		container, _, _ := strings.Cut(c.command.Name, "|")
-		c.failNaming(badSubcommand, "'%s'. Try "+strings.ToUpper(container)+" HELP.", c.args[1])
+		c.failNaming(badSubcommand, "'%s'. Try "+strings.ToUpper(container)+" HELP.", cutName(c.args[1]))
 	}
 }
 
@@ -346,7 +349,7 @@ func xclaim(c *call) {
 		case o.take("lastid", 1):
 			lastID = c.streamID(o.next())
 		default:
-			c.failNaming(badClaimOption, "%s", o[0])
+			c.failNaming(badClaimOption, "%s", cutName(o[0]))
 		}
 	}
 	if g.LastID.Less(lastID) {

@@ -41,7 +41,7 @@ const attribute = '|'
 // that have arrived.
 const (
 	MaxDepth       = 32
-	MaxLineBytes   = 64 << 10
+	MaxLineBytes   = 320 << 10 // an error may quote the longest key
 	MaxStringBytes = 512 << 20
 	MaxItems       = 1 << 29
 )

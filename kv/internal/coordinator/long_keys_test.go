@@ -55,3 +55,12 @@ func TestKeysWithAVeryLongCommonPrefixMoveInManyRounds(t *testing.T) {
 	}
 	w.do("lua return #redis.call('keys', '*')", fmt.Sprintf("[%d]", keys))
 }
+
+func TestAConsumerLearnsThatItsStreamWithALongKeyIsGone(t *testing.T) {
+	w, key := newWorld(t), strings.Repeat("k", kv.MaxKeyBytes)
+	w.do("XGROUP CREATE "+key+" group $ MKSTREAM", "[OK]")
+	consumer := w.start("XREADGROUP GROUP group consumer BLOCK 0 STREAMS " + key + " >")
+	w.Run(time.Second)
+	w.do("DEL "+key, "[1]")
+	w.expect(consumer, "[-UNBLOCKED the stream key no longer exists]")
+}

@@ -337,7 +337,10 @@ func (m *Machine) errorText() string {
 
 // clipped truncates the text of a status or an error at a zero byte, as Redis does, and at the longest line that
 // clients can read.
-func clipped(s string) string { return beforeZero(s[:min(len(s), reply.MaxLineBytes/4)]) }
+func clipped(s string) string {
+	const maxBytes = 16 << 10 // results in the log depend on it
+	return beforeZero(s[:min(len(s), maxBytes)])
+}
 
 // beforeZero returns the part of s before its first zero byte, as a C function would see it.
 func beforeZero(s string) string {

@@ -135,7 +135,7 @@ func (r removal) isValid() bool {
 		return false
 	}
 	origin, _ := r.origin()
-	return origin < ring.Slots
+	return origin < ring.Slots && (r.db()&longKey == 0 || len(r.key()) >= slotBytes)
 }
 
 func readChange(outer *field.Reader) (c change) {

@@ -43,6 +43,15 @@ func (m *model) nextStamp(partition int) uint64 {
 
 func (m *model) drawKey() string { return fmt.Sprintf("%c%d", 'a'+m.random.IntN(4), m.random.IntN(50)) }
 
+// drawAnyKey also draws some long keys.
+func (m *model) drawAnyKey() string {
+	key := m.drawKey()
+	if key[1:] == "7" {
+		key += strings.Repeat("k", ring.MaxBoundBytes)
+	}
+	return key
+}
+
 // write removes a key that is present. Otherwise it creates the key, and often removes it at once.
 func (m *model) write(key string) {
 	p := m.layout.Locate([]byte(key))
@@ -94,8 +103,8 @@ func (m *model) drawMove() Move {
 
 func (m *model) move() {
 	move := m.drawMove()
-	leaves := func(p int) func([]byte) bool {
-		return func(key []byte) bool { return move.After.Locate(key) != p }
+	leaves := func(p int) func(Key) bool {
+		return func(key Key) bool { return key.Locate(&move.After) != p }
 	}
 	var exports []Transfer
 	for p := range max(move.Before.Span(), move.After.Span()) {
@@ -125,13 +134,13 @@ func (m *model) send(t Transfer) Transfer {
 // play takes random steps. An abort may be needless unless exact is set.
 func (m *model) play(steps, writesPerStep int, exact bool) {
 	for range 100 {
-		m.watch(m.drawKey())
+		m.watch(m.drawAnyKey())
 	}
 	for step := range steps {
 		m.move()
-		m.watch(m.drawKey())
+		m.watch(m.drawAnyKey())
 		for range writesPerStep {
-			m.write(m.drawKey())
+			m.write(m.drawAnyKey())
 		}
 		for key := range m.watches {
 			if got, want := m.aborts(key), m.written[key]; got != want && (want || exact) {
@@ -213,7 +222,7 @@ func FuzzDecode(f *testing.F) {
 	var s Set
 	s.Add(1, []byte("key"), 7, PartitionBytes)
 	s.history.addMove(Move{Before: ring.Layout{Count: 2}}, 9)
-	always := func([]byte) bool { return true }
+	always := func(Key) bool { return true }
 	f.Add(s.EncodeRecent())
 	f.Add(s.Export(1, always, []uint64{3}, PartitionBytes).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {

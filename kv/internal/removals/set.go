@@ -23,9 +23,6 @@ const (
 	clusterBytes   = 6 << 20
 )
 
-// maxKeyBytes is the longest key that is remembered exactly. A few longer keys would displace all other removals.
-const maxKeyBytes = 16 << 10
-
 // Limit returns how many bytes of recent removals each of some partitions keeps at least.
 func Limit(partitions int) int { return min(PartitionBytes, clusterBytes/partitions) }
 
@@ -57,8 +54,9 @@ func bucketOf(db uint8, key []byte) int {
 
 // Add records that a key was removed while it had a version. At least the newest limit bytes of removals stay exact.
 func (s *Set) Add(db uint8, key []byte, version uint64, limit int) {
+	db, key = shorten(db, key)
 	bytes := linkBytes + headerBytes + len(key)
-	if bytes > limit || len(key) > maxKeyBytes {
+	if bytes > limit {
 		s.RaiseBucket(bucketOf(db, key), version)
 		return
 	}
@@ -147,20 +145,24 @@ func (s *Set) RaiseBucket(bucket int, version uint64) {
 // layout in force, and swapped is the stamp at which this partition last swapped the key's database.
 func (s *Set) WrittenSince(db uint8, key []byte, since uint64, layout ring.Layout, swapped uint64) bool {
 	hereSince, certain := s.history.follow(db, key, since, layout)
+	db, key = shorten(db, key)
 	bucket := bucketOf(db, key)
 	mayBeForgotten := s.forgotten != nil && s.forgotten[bucket] > hereSince
 	return !certain || mayBeForgotten || swapped > hereSince || s.lastVersion(bucket, db, key) > since
 }
 
 // lastVersion returns the version of a key's newest recent removal, or zero.
-func (s *Set) lastVersion(bucket int, db uint8, key []byte) uint64 {
+func (s *Set) lastVersion(bucket int, db uint8, key []byte) (version uint64) {
 	if s.newest == nil {
 		return 0
 	}
 	for offset := s.newest[bucket]; offset > 0; offset -= int32(binary.LittleEndian.Uint32(s.recent[offset-4:])) {
 		if r := firstRemoval(s.recent[offset:]); r.db() == db && string(r.key()) == string(key) {
-			return r.version()
+			version = max(version, r.version())
+			if db&longKey == 0 { // several long keys may have one position
+				break
+			}
 		}
 	}
-	return 0
+	return version
 }

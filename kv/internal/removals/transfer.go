@@ -43,7 +43,7 @@ func splitNewest(list []removal, limit int) (older, newest []removal) {
 
 // Export returns up to limit bytes of the removals whose keys leave a partition. Swapped holds the stamp of each
 // database's last swap. The set does not change.
-func (s *Set) Export(partition int, leaves func(key []byte) bool, swapped []uint64, limit int) Transfer {
+func (s *Set) Export(partition int, leaves func(Key) bool, swapped []uint64, limit int) Transfer {
 	t := Transfer{history: s.history.clone()}
 	for db, stamp := range swapped {
 		if stamp != 0 {
@@ -55,7 +55,7 @@ func (s *Set) Export(partition int, leaves func(key []byte) bool, swapped []uint
 		t.history.forgotten.raise(partition, slices.Max(s.forgotten[:]))
 	}
 	for _, r := range s.all() {
-		if leaves(r.key()) {
+		if leaves(Key{r}) {
 			t.removals = append(t.removals, r.leaving(partition))
 		}
 	}
@@ -83,7 +83,7 @@ func Distribute(m Move, exports []Transfer) []Transfer {
 		stamp = max(stamp, export.Stamp)
 		merged.mergeBounds(export.history)
 		for _, r := range export.removals {
-			if p := m.After.Locate(r.key()); p != source { // the range may have been shortened since the export
+			if p := (Key{r}).Locate(&m.After); p != source { // the range may have been shortened since the export
 				imports[p].removals = append(imports[p].removals, r)
 			}
 		}
@@ -98,12 +98,12 @@ func Distribute(m Move, exports []Transfer) []Transfer {
 
 // Import completes a move: it drops the removals whose keys have left, and adds a result of [Distribute]. It merges them by
 // version, so that old removals from elsewhere do not displace newer removals.
-func (s *Set) Import(t Transfer, hasLeft func(key []byte) bool, limit int) {
+func (s *Set) Import(t Transfer, hasLeft func(Key) bool, limit int) {
 	s.history.changes = t.history.changes
 	s.history.mergeBounds(t.history)
 	affected := len(t.removals) > 0 || cap(s.recent) > capacity(limit)
 	for _, r := range s.all() {
-		affected = affected || hasLeft(r.key())
+		affected = affected || hasLeft(Key{r})
 	}
 	if !affected {
 		return
@@ -113,7 +113,7 @@ func (s *Set) Import(t Transfer, hasLeft func(key []byte) bool, limit int) {
 		for len(arriving) > 0 && arriving[0].version() < r.version() {
 			merged, arriving = append(merged, arriving[0]), arriving[1:]
 		}
-		if !hasLeft(r.key()) {
+		if !hasLeft(Key{r}) {
 			merged = append(merged, r)
 		}
 	}

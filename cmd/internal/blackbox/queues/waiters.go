@@ -3,6 +3,7 @@ package queues
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -85,7 +86,8 @@ func (r *waiterRound) block(w *driver.Waiter) {
 	if !slices.Contains(keys, r.key) {
 		keys[0] = r.key
 	}
-	if r.set.crowded {
+	const maxBlockingBytes = 1 << 20 // see docs/limits.md
+	if r.set.crowded && crowd*len(strings.Join(keys, "")) < maxBlockingBytes/2 {
 		keys = slices.Repeat(keys, crowd)
 	}
 	step := r.set.drawBlockingPop(w.Client, keys, 1, 0)

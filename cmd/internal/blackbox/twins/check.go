@@ -144,7 +144,7 @@ func (r twinReply) normalize(v reply.Value, prefix string) string {
 	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis returns a different kind of null when a blocking command cannot block
 		v.Kind = '_'
 	}
-	return strings.ReplaceAll(driver.Spell(v), prefix, twinPlaceholder)
+	return strings.ReplaceAll(driver.Spell(v), strings.TrimRight(prefix, driver.PaddingLetter), twinPlaceholder)
 }
 
 // asFromScript removes the details that a value loses when it passes through Lua, and the script position that Lua adds
@@ -157,6 +157,7 @@ func asFromScript(v reply.Value) reply.Value {
 		v.Kind = '_'
 	case v.IsError():
 		text, _, _ := strings.Cut(string(v.Text), " script: ")
+		text, _, _ = strings.Cut(text, strings.Repeat(driver.PaddingLetter, 1<<10)) // Lua cuts an error within a long key
 		v.Text = []byte(text)
 	case v.Kind == ':' && (n >= exactInDoubles || n <= -exactInDoubles):
 		v.Text = []byte("(large)")
