@@ -69,6 +69,8 @@ func (w *Workload) Padding(name string) string {
 	switch {
 	case float64(choice%shares) >= w.Conditions.LongKeys*shares:
 		return ""
+	case w.Conditions.UnreadBytes > 0: // a router with so small a limit rightly refuses to block on a single long key
+		return ""
 	case choice/shares%longOdds == 0:
 		return strings.Repeat(PaddingLetter, 255<<10)
 	}
