@@ -246,7 +246,9 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(pushClosed, redis.Pushes.ClosedGap, "gap")
 	counter(stalled, redis.ClosedStalled)
 	for _, d := range redis.Disconnects {
-		counter(disconnects, d.Count, d.Reason)
+		if d.Reason != "" { // the zero Stats name no reasons
+			counter(disconnects, d.Count, d.Reason)
+		}
 	}
 	counter(refused, redis.Rejected, "redis")
 	counter(refused, peers.Refused, "node")
