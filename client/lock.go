@@ -59,7 +59,8 @@ type Lock struct {
 // unavailable. The context does not limit how long the lock is held. The lock is not reentrant.
 //
 // Waiters get the lock in the order of their arrival, and a waiter that has died delays the next by up to a second.
-// [Client.TryLock] and clients of earlier releases may overtake them. Below feature level 19, there is no order.
+// [Client.TryLock] and clients of earlier releases may overtake them. So may a client that has seen no waiters lately, but only
+// once. Below feature level 19, there is no order.
 //
 // The option [TTL] sets how long the lock stays blocked after its holder has crashed. The default is 15 seconds, and
 // the minimum is 100 ms. A holder keeps the lock through an outage of almost half the TTL.
@@ -73,10 +74,14 @@ func (c *Client) Lock(ctx context.Context, key string, opts ...Option) (*Lock, e
 
 // lock waits for a lock, which afterwards runs its commands on holder.
 func (c *Client) lock(ctx context.Context, holder *Client, key string, opts []Option) (*Lock, error) {
-	queue := true
+	queue := c.contention.isLikely()
 	for attempts := 1; ; attempts++ {
 		c.tracer.noteRestart()
 		l, err := c.tryLock(ctx, *holder, key, opts, queue)
+		if attempts == 1 && !queue && errors.Is(err, ErrLocked) && ctx.Err() == nil && c.canQueue() {
+			queue = true
+			continue
+		}
 		queue = !errors.Is(err, ErrOverloaded) // a leader whose queues are full can still grant the lock
 		// The attempt has not queued, so wait with reads, which cost no disk write.
 		for taken := errors.Is(err, ErrLocked); taken && sleep(ctx, backoff(attempts)); attempts++ {
@@ -133,16 +138,24 @@ func lockError(key string, code Code, cause error) error {
 // starts later than that, and the remaining third allows for differences between clocks.
 func (l *Lock) validity() time.Duration { return l.ttl / 3 * 2 }
 
+// writeLock runs a write of a lock, and reports whether it has waited in the queue behind another owner.
+func (c *Client) writeLock(ctx context.Context, op kv.Op, queue bool) (result kv.Result, hasWaited bool, err error) {
+	if !queue || !c.canQueue() {
+		result, err = c.one(ctx, op)
+		return result, false, err
+	}
+	var parked atomic.Bool
+	result, err = c.runOne(ctx, &Call{Ops: []kv.Op{op}, Block: true, Parked: func() { parked.Store(true) }})
+	return result, parked.Load(), err
+}
+
 // acquire creates the key and returns when its last write was submitted. If that was so long ago that the lock may be about
 // to be lost, it renews the key first.
 func (l *Lock) acquire(ctx context.Context, c *Client, queue bool) (time.Time, error) {
 	condition := kv.IfAbsent
 	for range 4 {
 		sent := time.Now()
-		var wasHeld atomic.Bool
-		result, err := c.runOne(ctx, &Call{
-			Ops: []kv.Op{l.put(condition)}, Block: queue, Parked: func() { wasHeld.Store(true) },
-		})
+		result, hasWaited, err := c.writeLock(ctx, l.put(condition), queue)
 		switch {
 		case err != nil:
 			code := err.(*Error).Code
@@ -150,7 +163,7 @@ func (l *Lock) acquire(ctx context.Context, c *Client, queue bool) (time.Time, e
 				l.abandon()
 				code = Unavailable // even if the write takes effect, nobody will act as the lock's owner
 			}
-			if wasHeld.Load() && ctx.Err() != nil {
+			if hasWaited && ctx.Err() != nil {
 				return sent, lockError(l.name, code, ErrLocked)
 			}
 			return sent, lockError(l.name, code, errors.Unwrap(err))
@@ -273,6 +286,7 @@ func (l *Lock) unlock(ctx context.Context, c *Client) error {
 	ctx, cancel := releaseContext(ctx)
 	defer cancel()
 	result, err := c.one(ctx, l.deletion())
+	c.contention.isKnown.Store(true)
 	gone := result.Code == kv.Mismatch || errors.Is(err, ErrWrongType)
 	if err != nil && !gone && !isDenial(err) {
 		l.abandon()

@@ -200,6 +200,9 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 	call := &single.Call
 	call.Ops = append(single.ops[:0], op)
 	result, err := c.runOne(ctx, call)
+	if call.Contended {
+		c.contention.noteWaiters()
+	}
 	if err == nil && ctx.Err() == nil { // otherwise the router may yet receive its cancellation
 		*single = singleCall{}
 		singleCalls.Put(single)

@@ -96,8 +96,8 @@ type Call struct {
 	// Stamp is the timestamp of the state that a read observed. For a read of several partitions, it is no higher than
 	// the timestamp of any of them.
 	Stamp uint64
-	// Followed is copied from the leader's response: see [message.Response.Followed].
-	Followed bool
+	// Followed and Contended are copied from the leader's response: see [message.Response].
+	Followed, Contended bool
 	// Err is nil or an [*Error].
 	Err error
 	// Errs is nil unless the operations of a series had to run separately. Err is then nil, and Errs holds nil or an [*Error]

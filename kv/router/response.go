@@ -208,7 +208,8 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 		return
 	}
 	session := c.session
-	c.Results, c.Stamp, c.Followed = results, uint64(r.Stamp), r.Followed
+	c.Results, c.Stamp = results, uint64(r.Stamp)
+	c.Followed, c.Contended = r.Followed, r.Contended
 	if c.write {
 		p.noteWritten(c, r.Stamp)
 	}

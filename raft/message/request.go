@@ -192,6 +192,8 @@ type Response struct {
 	// Followed, in the response to a step of a cross-partition transaction, reports that clients track keys of the
 	// group for client-side caching.
 	Followed bool
+	// Contended reports that clients wait for some lock of the group.
+	Contended bool
 }
 
 // AppendTo appends the encoding of p to b.
@@ -209,6 +211,7 @@ func (p Response) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 21, uint64(p.Offset))
 	b = field.AppendNumber(b, 22, uint64(p.Length))
 	b = field.AppendBool(b, 24, p.Followed)
+	b = field.AppendBool(b, 25, p.Contended)
 	b = appendRef(b, 50, p.Target)
 	return field.AppendNumber(b, 23, uint64(p.Observed))
 }
@@ -247,6 +250,8 @@ func DecodeResponse(b []byte) (Response, error) {
 			p.Observed = raft.Stamp(d.Uint())
 		case 24:
 			p.Followed = d.Bool()
+		case 25:
+			p.Contended = d.Bool()
 		case 50, 51:
 			readRef(&p.Target, &d, 50)
 		}

@@ -57,6 +57,7 @@ func (p *Peer) respondOrHold(ctx actors.Context, c *client, r *message.Response,
 		reply.response.Followed = p.feed.recording
 	case p.waitlist != nil:
 		reply.forWaiters = p.waitlist.Answered(ctx.Now(), c.turn, r)
+		reply.response.Contended = p.waitlist.AwaitsVacancy()
 	}
 	p.held.sendOrHold(ctx, &reply)
 	if !reply.isHeld() {

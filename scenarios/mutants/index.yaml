@@ -3831,6 +3831,14 @@
   bug: Close cancels the release of a lock
   package: sim/simtest
   checks: [TestShutdownFreesTheLock]
+- id: LQ07
+  bug: the reply to Unlock reports no waiters, so the holder overtakes them
+  package: sim/simtest
+  checks: [TestLoopingWorkersTakeTurns]
+- id: LQ08
+  bug: a lock without waiters passes through the queue
+  package: sim/simtest
+  checks: [TestLockWithoutWaitersSkipsTheQueue]
 
 # The Go client
 - id: GC01

@@ -68,7 +68,9 @@ func TestLoopingWorkersTakeTurns(t *testing.T) {
 						turns []int
 					)
 					for range clients {
-						dbs = append(dbs, c.Client())
+						db := c.Client()
+						mustLock(t, db, time.Second).Unlock(t.Context()) // the client learns that nobody waits
+						dbs = append(dbs, db)
 					}
 					for worker := range workers {
 						all.Go(func() {
@@ -92,6 +94,24 @@ func TestLoopingWorkersTakeTurns(t *testing.T) {
 			})
 		}
 	}
+}
+
+// A new leader calls no waiter until those of its predecessor have had time to return.
+func TestLockWithoutWaitersSkipsTheQueue(t *testing.T) {
+	runQuietly(t, func(t *testing.T, c *simtest.Cluster) {
+		ctx, db := t.Context(), c.Client()
+		mustLock(t, db, time.Second).Unlock(ctx)
+		c.Strike(plan.Strike{Kind: plan.Crash, Target: c.Leader("{t}lock"), For: time.Minute})
+		if _, err := db.Set(ctx, "{t}other", "1"); err != nil {
+			t.Fatal(err)
+		}
+		began := time.Now()
+		lock := mustLock(t, db, time.Second)
+		if took := time.Since(began); took > 50*time.Millisecond {
+			t.Errorf("Lock has taken %v", took)
+		}
+		lock.Unlock(ctx)
+	})
 }
 
 func TestLockPassesToTheFirstWaiter(t *testing.T) {
