@@ -177,7 +177,8 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 // has no time limit while it makes progress (docs/backup-reference.md), and the workloads store a few hundred KiB.
 func copyTime(conditions driver.Conditions) (extra time.Duration) {
 	const dataBytes, timePerPiece = 512 << 10, 50 * time.Millisecond
-	const sharedBytes = 2 << 20 // long values add to the data, and other transfers share the rate
+	// Long values add to the data, and two backups and the snapshot for a replica can share the leader's rate.
+	const sharedBytes = 3 * (2 << 20)
 	if conditions.SnapshotPieceBytes > 0 {
 		extra += time.Duration(dataBytes/conditions.SnapshotPieceBytes) * timePerPiece
 	}

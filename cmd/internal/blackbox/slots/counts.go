@@ -13,7 +13,8 @@ import (
 type replicaCounts struct {
 	reported []reportedCount
 	awaited  int // the reply to a WAIT for all replicas
-	// isDegraded is set if a node is down or may have a full disk. WAIT may then miss a replica of some other master.
+	// isDegraded is set if a node is down or may have a full disk. WAIT may then miss a replica of some other master. It is also
+	// set if a snapshot may take minutes. As in Redis, the replica that receives it is listed, but WAIT does not count it.
 	isDegraded bool
 }
 
@@ -46,7 +47,7 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 		}
 		return count
 	}
-	isDegraded := strings.Contains(port.nodes, ",fail") || c.Conditions.VolumeBytes > 0
+	isDegraded := strings.Contains(port.nodes, ",fail") || c.Conditions.VolumeBytes > 0 || c.Conditions.SnapshotRate > 0
 	return replicaCounts{awaited: lastNumber(results[3]), isDegraded: isDegraded, reported: []reportedCount{
 		{"connected_slaves", connected},
 		{"the lines of INFO", len(replicaInInfo.FindAllString(info, -1))},
