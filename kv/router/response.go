@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -42,6 +43,9 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 		turnDown(ctx, detour.RouteOf(peer, &r), r.ID)
 	default:
 		a.note(markLate)
+		if route := detour.RouteOf(peer, &r); r.Outcome == message.Working && route.To.Name == wire.CoordinatorName {
+			turnDown(ctx, route, r.ID) // or the call would still take its turn in a round
+		}
 	}
 	if r.Outcome == message.Done && r.Download != 0 && !a.isFetching(&r) {
 		dropDownload(ctx, detour.RouteOf(peer, &r), &r)

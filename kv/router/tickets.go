@@ -280,7 +280,7 @@ func (t *ticket) called(r message.Response) {
 	}
 }
 
-// turnDown answers a leader's message about a waiter that has ended. The waiter's Leave may have been lost.
+// turnDown answers a message about a waiter or a call that has ended, so that the sender removes it from its queue.
 func turnDown(ctx actors.Context, leader detour.Route, id uint64) {
 	leader.Send(ctx, message.Request{ID: id, Wait: &message.Wait{Step: message.Leave, Waiter: id}, Relay: true})
 }

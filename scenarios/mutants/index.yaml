@@ -2043,6 +2043,10 @@
   bug: the coordinator restarts a partition at a cursor that it has not issued
   checks: [TestCursorIsValidEverywhere]
   package: kv/internal/coordinator
+- id: RW09
+  bug: the coordinator runs the queued calls that their clients have given up
+  checks: [TestACallDoesNotWaitForAbandonedCalls]
+  package: kv/internal/coordinator
 
 # Thresholds, closed clients and offline reads
 - id: SZ01

@@ -251,6 +251,7 @@ func (a *Actor) expire() {
 	now := a.ctx.Now()
 	a.uploads.expire(now)
 	a.downloads.Expire(now)
+	a.calls.dropAbandoned(now)
 	if a.round == nil || !a.round.long {
 		a.refuseQueue(blocked, now-maxQueueTime)
 	}

@@ -49,6 +49,8 @@ type callQueue struct {
 	bytes   int
 	count   uint64 // the number of calls that have ever arrived
 	waits   waits.Meter
+
+	abandoned map[callKey]bool // the requests, by sender and ID, that their clients have given up since the last tick
 }
 
 const (
@@ -80,6 +82,8 @@ func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
 		a.respond(c, a.downloads.Fetch(q, a.ctx.Now()))
 	case !a.leads():
 		a.respond(c, message.Response{Outcome: message.NotLeader})
+	case q.Wait != nil && q.Wait.Step == message.Leave:
+		a.calls.noteAbandoned(c)
 	case len(q.Body) == 0: // a client looks for the coordinator
 		a.respond(c, message.Response{Outcome: message.Done})
 	case q.Seen > raft.MaxStamp || q.Wait != nil:
@@ -150,8 +154,10 @@ func keyOf(c message.ReturnAddress, s kv.Session) callKey {
 	if s.ID != 0 {
 		return callKey{session: s}
 	}
-	return callKey{ref: c.Origin(), id: c.ID}
+	return requestKey(c)
 }
+
+func requestKey(c message.ReturnAddress) callKey { return callKey{ref: c.Origin(), id: c.ID} }
 
 // forget makes the next copy of a call a new call.
 func (q *callQueue) forget(c *call) {
@@ -208,6 +214,32 @@ func (a *Actor) refuseQueue(r message.Response, by time.Duration) {
 		}
 		return c.arrived <= by
 	})
+}
+
+// noteAbandoned records that a client no longer waits for the answer to a request.
+func (q *callQueue) noteAbandoned(c message.ReturnAddress) {
+	if q.abandoned == nil {
+		q.abandoned = map[callKey]bool{}
+	}
+	if len(q.abandoned) < maxCalls {
+		q.abandoned[requestKey(c)] = true
+	}
+}
+
+// dropAbandoned removes the waiting calls that their clients have given up. Such calls pile up during a fault, and the calls
+// that arrive after the fault would wait for all of their rounds.
+func (q *callQueue) dropAbandoned(now time.Duration) {
+	if q.abandoned == nil {
+		return
+	}
+	q.removeWaiting(now, func(c *call) bool {
+		abandoned := q.abandoned[requestKey(c.client)]
+		if abandoned {
+			q.forget(c)
+		}
+		return abandoned
+	})
+	q.abandoned = nil
 }
 
 // noteProgress records that a partition has done what a round has asked for.
