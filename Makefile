@@ -152,7 +152,7 @@ commands: ## fail if the Redis clients never send some command of the table, or 
 	$(GO) test -count=1 $(STRICT) -run 'TestEveryCommandIsSent|TestSimulatedSentinel' $(FRONTEND)
 
 # The counters of both campaigns are merged. Only the packages that a node runs are instrumented.
-SERVER_PACKAGES = ./kv,./kv/collection,./kv/controller,./kv/directory,./kv/internal/...,./kv/node,./kv/pubsub,./kv/redis,./kv/router,./kv/server/resp,./raft/...
+SERVER_PACKAGES = ./kv/store,./kv/collection,./kv/controller,./kv/directory,./kv/internal/...,./kv/node,./kv/pubsub,./kv/redis,./kv/router,./kv/server/resp,./raft/...
 COUNTERS        = bin/coverage/counters
 
 coverage: ## report which statements of the server SEEDS seeds of both campaigns execute

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -107,12 +107,12 @@ func (b *Batch) reject(err error) {
 // runChunk runs commands and reports whether the cluster was reachable for all of them.
 func (c *Client) runChunk(ctx context.Context, commands []*command, stream uint64) (reachable bool) {
 	m := c.Map()
-	spans := m.Level >= kv.KeyspaceLevel
+	spans := m.Level >= store.KeyspaceLevel
 	scripted := slices.ContainsFunc(commands, func(cmd *command) bool { return cmd.script })
 	partitionOf := func(key []byte) int { return m.Partition(ring.Slot(key)) }
 	calls, ends := make([]*Call, 0, len(commands)), make([]int, len(commands))
 	for i, cmd := range commands {
-		parts := [][]kv.Op{cmd.translation.Ops}
+		parts := [][]store.Op{cmd.translation.Ops}
 		if cmd.split && !spans {
 			parts = cmd.translation.Split(partitionOf)
 		}
@@ -127,7 +127,7 @@ func (c *Client) runChunk(ctx context.Context, commands []*command, stream uint6
 	start := 0
 	for i, cmd := range commands {
 		var all outcome
-		var parts [][]kv.Result
+		var parts [][]store.Result
 		for _, call := range calls[start:ends[i]] {
 			all.add(call.Err, cmd.write)
 			parts = append(parts, call.Results)
@@ -167,11 +167,11 @@ func firstError(commands []*command) error {
 type command struct {
 	batch       *Batch
 	name, key   string // for errors
-	translation kv.Translation
+	translation store.Translation
 	bytes       int
 	write       bool
 	script      bool
-	split       bool              // below [kv.KeyspaceLevel], each partition runs its part
+	split       bool              // below [store.KeyspaceLevel], each partition runs its part
 	decode      func(reply.Value) // stores the result; may be nil
 
 	done bool
@@ -239,15 +239,15 @@ func newCommand(mistake error, args []string) (*command, *redis.Command) {
 // onlyIfValue makes the write of a string conditional on its current value.
 func (c *command) onlyIfValue(expected []byte) *command {
 	if !c.done {
-		c.translation.Ops[0].If, c.translation.Ops[0].Expected = kv.IfValue, expected
+		c.translation.Ops[0].If, c.translation.Ops[0].Expected = store.IfValue, expected
 	}
 	return c
 }
 
 // finish turns the results of the command's operations into its value or its error.
-func (c *command) finish(results []kv.Result) {
+func (c *command) finish(results []store.Result) {
 	for i := range results {
-		if results[i].Code == kv.OnlyRanges {
+		if results[i].Code == store.OnlyRanges {
 			c.fail(Invalid, ErrLong)
 			return
 		}
@@ -265,7 +265,7 @@ func (c *command) finish(results []kv.Result) {
 		c.mayHaveWritten = c.script && c.write && cause.code() == Invalid
 		c.fail(cause.code(), cause)
 	default:
-		c.done, c.translation = true, (kv.Translation{})
+		c.done, c.translation = true, (store.Translation{})
 		if c.decode != nil {
 			c.decode(v)
 		}

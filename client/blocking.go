@@ -4,8 +4,8 @@ import (
 	"context"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // BLPop removes and returns the first element of the first list that has one. If all lists are empty, it waits until
@@ -72,7 +72,7 @@ func (c *Client) block(ctx context.Context, args ...string) (v reply.Value, err 
 	case err != nil:
 		convertDenial(err)
 		cmd.failAs(err)
-	case results[0].Code == kv.Absent:
+	case results[0].Code == store.Absent:
 		v = reply.Value{Kind: '_', Null: true}
 	default:
 		cmd.finish(results)

@@ -15,7 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/hollywood"
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -82,13 +82,13 @@ func TestErrorsOfValues(t *testing.T) {
 			t.Errorf("incrementing %s: %v", value, err)
 		}
 	}
-	if err := c.Put(ctx, "k", make([]byte, kv.MaxValueBytes)); err != nil {
+	if err := c.Put(ctx, "k", make([]byte, store.MaxValueBytes)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.Append(ctx, "k", []byte("x")); !errors.Is(err, client.ErrValueTooLarge) {
 		t.Errorf("appending to the longest value: %v", err)
 	}
-	if value, _, err := c.Get(ctx, "k"); err != nil || len(value) != kv.MaxValueBytes {
+	if value, _, err := c.Get(ctx, "k"); err != nil || len(value) != store.MaxValueBytes {
 		t.Errorf("%d bytes and %v", len(value), err)
 	}
 }
@@ -140,7 +140,7 @@ func TestLostNode(t *testing.T) {
 func TestScanOfManyReplies(t *testing.T) {
 	c, _ := user(t, 1)
 	ctx := soon(t)
-	big := bytes.Repeat([]byte("x"), kv.MaxScanBytes/3)
+	big := bytes.Repeat([]byte("x"), store.MaxScanBytes/3)
 	for i := range 20 {
 		if err := c.Put(ctx, fmt.Sprint("{one}", i), big); err != nil {
 			t.Fatal(err)

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Command runs any Redis data command and returns its decoded reply:
@@ -205,7 +205,7 @@ func runRandomKey(ctx context.Context, c *Client, args []string, w *reply.Writer
 	if len(args) > 0 {
 		return errArguments
 	}
-	offers, err := c.onEachPartition(ctx, "RANDOMKEY", kv.Op{Kind: kv.RandomKey})
+	offers, err := c.onEachPartition(ctx, "RANDOMKEY", store.Op{Kind: store.RandomKey})
 	random := rand.New(rand.NewPCG(c.streams.Add(1), 0)) // the same in each run of a simulation
 	var key []byte
 	var keys int64

@@ -16,8 +16,8 @@ import (
 	goredis "github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A step is a call of a named method, which exists on both Client and Batch.
@@ -382,7 +382,7 @@ func TestEveryRedisCommandIsKnown(t *testing.T) {
 func TestLargeCommands(t *testing.T) {
 	c, ctx := connect(), soon(t)
 	values, b := fields{}, c.NewBatch()
-	for i := range kv.MaxOps + 1000 {
+	for i := range store.MaxOps + 1000 {
 		values[fmt.Sprint("key", i)] = fmt.Sprint(i)
 		b.Set(fmt.Sprint("key", i), fmt.Sprint(i))
 	}
@@ -394,7 +394,7 @@ func TestLargeCommands(t *testing.T) {
 	if n, err := c.Del(ctx, keys...); err != nil || int(n) != len(values) {
 		t.Errorf("Del deleted %d of %d keys, %v", n, len(values), err)
 	}
-	element := string(long(kv.MaxValueBytes + 1))
+	element := string(long(store.MaxValueBytes + 1))
 	must(c.RPush(ctx, "l", element))
 	if got, _, err := c.LPop(ctx, "l"); err != nil || got != element {
 		t.Errorf("LPop returned %d of %d bytes, %v", len(got), len(element), err)

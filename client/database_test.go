@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestDatabase(t *testing.T) {
@@ -22,7 +22,7 @@ func TestDatabase(t *testing.T) {
 		}
 	}
 
-	put := []kv.Op{{Kind: kv.Put, Key: []byte("k"), Value: []byte("old")}}
+	put := []store.Op{{Kind: store.Put, Key: []byte("k"), Value: []byte("old")}}
 	must(three.Do(ctx, put...))
 	must(zero.Do(ctx, put...))
 	must(0, three.Watch(ctx, func(tx *client.Batch) error {

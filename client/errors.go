@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // An Error reports why a command failed. It has these fields:
@@ -54,13 +54,13 @@ const tooLarge = "string exceeds maximum allowed size"
 
 // Causes of an [Error] that concern the cluster or the client, for [errors.Is].
 var (
-	ErrOutOfMemory   = replyError(kv.ErrorText(kv.OutOfMemory)) // A node has reached its --max-memory, or the write exceeds it.
-	ErrDiskFull      = router.ErrDiskFull                       // A node has no disk space for more data.
-	ErrNotUpgraded   = router.ErrNotUpgraded                    // The command needs a higher feature level.
-	ErrNoDirectory   = router.ErrNoDirectory                    // The directory group has not started.
-	ErrDirectoryDown = router.ErrDirectoryDown                  // The directory group has no leader.
-	ErrToken         = router.ErrToken                          // SessionConfig.After is not a token of this cluster.
-	ErrClosed        = router.ErrClosed                         // The client is closed.
+	ErrOutOfMemory   = replyError(store.ErrorText(store.OutOfMemory)) // A node has reached its --max-memory, or the write exceeds it.
+	ErrDiskFull      = router.ErrDiskFull                             // A node has no disk space for more data.
+	ErrNotUpgraded   = router.ErrNotUpgraded                          // The command needs a higher feature level.
+	ErrNoDirectory   = router.ErrNoDirectory                          // The directory group has not started.
+	ErrDirectoryDown = router.ErrDirectoryDown                        // The directory group has no leader.
+	ErrToken         = router.ErrToken                                // SessionConfig.After is not a token of this cluster.
+	ErrClosed        = router.ErrClosed                               // The client is closed.
 )
 
 // ErrSecret is wrapped by the error of [New] if the client and a node do not have the same secret.

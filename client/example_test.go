@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // This example starts a three-node cluster inside the process. A real program passes the addresses of its nodes.
@@ -294,9 +294,9 @@ func ExampleClient_Do() {
 	c := connect()
 
 	results, err := c.Do(context.Background(),
-		kv.Op{Kind: kv.Put, Key: []byte("{ada}:name"), Value: []byte("Ada")},
-		kv.Op{Kind: kv.Add, Key: []byte("{ada}:logins"), Delta: 1},
-		kv.Op{Kind: kv.Put, Key: []byte("{ada}:name"), Value: []byte("Eve"), If: kv.IfAbsent},
+		store.Op{Kind: store.Put, Key: []byte("{ada}:name"), Value: []byte("Ada")},
+		store.Op{Kind: store.Add, Key: []byte("{ada}:logins"), Delta: 1},
+		store.Op{Kind: store.Put, Key: []byte("{ada}:name"), Value: []byte("Eve"), If: store.IfAbsent},
 	)
 	if err != nil {
 		fmt.Println(err)
@@ -314,7 +314,7 @@ func ExampleClient_Submit() {
 	var calls []*client.Call
 	for i := range 100 {
 		calls = append(calls, &client.Call{
-			Ops:    []kv.Op{{Kind: kv.Append, Key: []byte("log"), Value: fmt.Appendf(nil, "%d,", i)}},
+			Ops:    []store.Op{{Kind: store.Append, Key: []byte("log"), Value: fmt.Appendf(nil, "%d,", i)}},
 			Stream: 1, // calls of one stream and key run in order
 			Done:   func(call *client.Call) { done <- call },
 		})

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Ping is a health check. It succeeds once every partition has answered a linearizable read, which needs its leader and a
@@ -24,7 +24,7 @@ func (c *Client) Ping(ctx context.Context) error {
 func (c *Client) probePartitions(ctx context.Context) []*Call {
 	calls := make([]*Call, c.Map().Placement().Span())
 	for p := range calls {
-		calls[p] = &Call{Ops: []kv.Op{c.probeOp()}, Partition: p}
+		calls[p] = &Call{Ops: []store.Op{c.probeOp()}, Partition: p}
 	}
 	c.router.RunAll(ctx, calls)
 	for _, call := range calls {

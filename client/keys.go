@@ -6,14 +6,14 @@ import (
 	"math"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Exists reports whether a key exists.
 func (c *Client) Exists(ctx context.Context, key string) (bool, error) {
-	r, err := c.oneAs(ctx, "EXISTS", c.as("exists", kv.Op{Kind: kv.Exists, Key: []byte(key)}))
+	r, err := c.oneAs(ctx, "EXISTS", c.as("exists", store.Op{Kind: store.Exists, Key: []byte(key)}))
 	return r.Number == 1, err
 }
 
@@ -24,7 +24,7 @@ func (b *Batch) Exists(key string) *Result[bool] {
 
 // Delete deletes a key of any type and reports whether it existed.
 func (c *Client) Delete(ctx context.Context, key string) (existed bool, err error) {
-	r, err := c.oneAs(ctx, "DEL", kv.Op{Kind: kv.Delete, Key: []byte(key)})
+	r, err := c.oneAs(ctx, "DEL", store.Op{Kind: store.Delete, Key: []byte(key)})
 	return r.Number == 1, err
 }
 
@@ -123,7 +123,7 @@ func (b *Batch) TTL(key string) *Optional[time.Duration] {
 
 // DBSize returns the number of keys in the database. It briefly locks all partitions.
 func (c *Client) DBSize(ctx context.Context) (keys int64, err error) {
-	results, err := c.everywhere(ctx, "DBSIZE", kv.Op{Kind: kv.Size})
+	results, err := c.everywhere(ctx, "DBSIZE", store.Op{Kind: store.Size})
 	for _, r := range results {
 		keys += r.Number
 	}
@@ -132,34 +132,34 @@ func (c *Client) DBSize(ctx context.Context) (keys int64, err error) {
 
 // FlushAll atomically deletes all keys in all databases, including locks.
 func (c *Client) FlushAll(ctx context.Context) error {
-	_, err := c.everywhere(ctx, "FLUSHALL", kv.Op{Kind: kv.Clear})
+	_, err := c.everywhere(ctx, "FLUSHALL", store.Op{Kind: store.Clear})
 	return err
 }
 
 // FlushDB atomically deletes all keys in the client's database, including locks.
 func (c *Client) FlushDB(ctx context.Context) error {
-	_, err := c.everywhere(ctx, "FLUSHDB", kv.Op{Kind: kv.Clear, OnlyDB: true})
+	_, err := c.everywhere(ctx, "FLUSHDB", store.Op{Kind: store.Clear, OnlyDB: true})
 	return err
 }
 
-// everywhere runs an operation atomically on all partitions, or on each partition separately below [kv.KeyspaceLevel].
-func (c *Client) everywhere(ctx context.Context, name string, op kv.Op) ([]kv.Result, error) {
+// everywhere runs an operation atomically on all partitions, or on each partition separately below [store.KeyspaceLevel].
+func (c *Client) everywhere(ctx context.Context, name string, op store.Op) ([]store.Result, error) {
 	c, t := c.startTrace(ctx, name)
-	if c.Map().Level < kv.KeyspaceLevel {
+	if c.Map().Level < store.KeyspaceLevel {
 		results, err := c.onEachPartition(ctx, name, op)
 		return results, t.end(err)
 	}
-	results, err := c.run(ctx, &Call{Ops: []kv.Op{op}, Partition: router.Everywhere})
+	results, err := c.run(ctx, &Call{Ops: []store.Op{op}, Partition: router.Everywhere})
 	if err != nil {
 		return nil, t.end(renamed(err, name, ""))
 	}
 	return results, t.end(nil)
 }
 
-func (c *Client) onEachPartition(ctx context.Context, name string, op kv.Op) (results []kv.Result, err error) {
+func (c *Client) onEachPartition(ctx context.Context, name string, op store.Op) (results []store.Result, err error) {
 	calls := make([]*Call, c.Map().Partitions())
 	for p := range calls {
-		calls[p] = &Call{Ops: []kv.Op{op}, Partition: p}
+		calls[p] = &Call{Ops: []store.Op{op}, Partition: p}
 	}
 	c.runAll(ctx, calls)
 	var all outcome

@@ -15,7 +15,7 @@ import (
 	"testing/iotest"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // long returns bytes without a repeating pattern, so that a misplaced piece is detected.
@@ -33,7 +33,7 @@ func TestUploadAndDownload(t *testing.T) {
 	}
 	c, _ := user(t, 1)
 	ctx := soon(t)
-	for _, size := range []int{0, 1, 4 << 20, 4<<20 + 1, kv.MaxLargeValueBytes + 1} {
+	for _, size := range []int{0, 1, 4 << 20, 4<<20 + 1, store.MaxLargeValueBytes + 1} {
 		want := long(size)
 		if n, err := c.Upload(ctx, "k", bytes.NewReader(want)); n != int64(size) || err != nil {
 			t.Fatalf("uploaded %d bytes of %d: %v", n, size, err)
@@ -50,7 +50,7 @@ func TestUploadAndDownload(t *testing.T) {
 		t.Errorf("Download of nothing: %v, %v", found, err)
 	}
 	for e, err := range c.Scan(ctx, client.Range{Values: true}) {
-		if e.Key != "k" || e.Value != nil || e.Long != kv.MaxLargeValueBytes+1 || err != nil {
+		if e.Key != "k" || e.Value != nil || e.Long != store.MaxLargeValueBytes+1 || err != nil {
 			t.Errorf("Scan found %q with %d bytes, long %d: %v", e.Key, len(e.Value), e.Long, err)
 		}
 	}
@@ -154,7 +154,7 @@ func TestUploadBeyondTheLimitChangesNothing(t *testing.T) {
 	c, ctx := connect(), soon(t)
 	file := must(os.Create(filepath.Join(t.TempDir(), "sparse")))
 	defer file.Close()
-	must(0, file.Truncate(kv.MaxLongBytes+1))
+	must(0, file.Truncate(store.MaxLongBytes+1))
 	sources := []io.Reader{file}
 	if !testing.Short() {
 		sources = append(sources, endless{})

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Errors of a [Lock], for [errors.Is].
@@ -85,7 +85,7 @@ func (c *Client) lock(ctx context.Context, holder *Client, key string, opts []Op
 		queue = !errors.Is(err, ErrOverloaded) // a leader whose queues are full can still grant the lock
 		// The attempt has not queued, so wait with reads, which cost no disk write.
 		for taken := errors.Is(err, ErrLocked); taken && sleep(ctx, backoff(attempts)); attempts++ {
-			found, _ := c.one(ctx, kv.Op{Kind: kv.Exists, Key: []byte(key)}) // it needs no permission for EXISTS
+			found, _ := c.one(ctx, store.Op{Kind: store.Exists, Key: []byte(key)}) // it needs no permission for EXISTS
 			taken = found.Number == 1
 		}
 		switch {
@@ -139,27 +139,27 @@ func lockError(key string, code Code, cause error) error {
 func (l *Lock) validity() time.Duration { return l.ttl / 3 * 2 }
 
 // writeLock runs a write of a lock, and reports whether it has waited in the queue behind another owner.
-func (c *Client) writeLock(ctx context.Context, op kv.Op, queue bool) (result kv.Result, hasWaited bool, err error) {
+func (c *Client) writeLock(ctx context.Context, op store.Op, queue bool) (result store.Result, hasWaited bool, err error) {
 	if !queue || !c.canQueue() {
 		result, err = c.one(ctx, op)
 		return result, false, err
 	}
 	var parked atomic.Bool
-	result, err = c.runOne(ctx, &Call{Ops: []kv.Op{op}, Block: true, Parked: func() { parked.Store(true) }})
+	result, err = c.runOne(ctx, &Call{Ops: []store.Op{op}, Block: true, Parked: func() { parked.Store(true) }})
 	return result, parked.Load(), err
 }
 
 // acquire creates the key and returns when its last write was submitted. If that was so long ago that the lock may be about
 // to be lost, it renews the key first.
 func (l *Lock) acquire(ctx context.Context, c *Client, queue bool) (time.Time, error) {
-	condition := kv.IfAbsent
+	condition := store.IfAbsent
 	for range 4 {
 		sent := time.Now()
 		result, hasWaited, err := c.writeLock(ctx, l.put(condition), queue)
 		switch {
 		case err != nil:
 			code := err.(*Error).Code
-			if code == Unknown || condition == kv.IfValue {
+			if code == Unknown || condition == store.IfValue {
 				l.abandon()
 				code = Unavailable // even if the write takes effect, nobody will act as the lock's owner
 			}
@@ -167,12 +167,12 @@ func (l *Lock) acquire(ctx context.Context, c *Client, queue bool) (time.Time, e
 				return sent, lockError(l.name, code, ErrLocked)
 			}
 			return sent, lockError(l.name, code, errors.Unwrap(err))
-		case result.Code == kv.Mismatch && condition == kv.IfAbsent:
+		case result.Code == store.Mismatch && condition == store.IfAbsent:
 			return sent, lockError(l.name, Unavailable, ErrLocked)
-		case result.Code == kv.Mismatch: // it has expired meanwhile
-			condition = kv.IfAbsent
+		case result.Code == store.Mismatch: // it has expired meanwhile
+			condition = store.IfAbsent
 			continue
-		case condition == kv.IfAbsent:
+		case condition == store.IfAbsent:
 			// The version is the timestamp of the write's log entry. Timestamps only grow within a partition, even if
 			// the key is deleted, and this write shares its entry with no other write.
 			l.token = result.Version
@@ -180,28 +180,28 @@ func (l *Lock) acquire(ctx context.Context, c *Client, queue bool) (time.Time, e
 		if time.Since(sent) < l.validity()/2 {
 			return sent, nil
 		}
-		condition = kv.IfValue
+		condition = store.IfValue
 	}
 	l.abandon()
 	return time.Time{}, lockError(l.name, Unavailable, errSlowLock)
 }
 
 // put writes the key with a full TTL, if it is absent or if it still belongs to this acquisition.
-func (l *Lock) put(condition kv.Condition) kv.Op {
-	return kv.Op{
-		Kind: kv.PutExpiring, Key: []byte(l.name), Value: l.owner, TTL: roundUp(l.ttl), If: condition, Expected: l.owner,
+func (l *Lock) put(condition store.Condition) store.Op {
+	return store.Op{
+		Kind: store.PutExpiring, Key: []byte(l.name), Value: l.owner, TTL: roundUp(l.ttl), If: condition, Expected: l.owner,
 	}
 }
 
 // deletion removes the key only if it still belongs to this acquisition.
-func (l *Lock) deletion() kv.Op {
-	return kv.Op{Kind: kv.Delete, Key: []byte(l.name), If: kv.IfValue, Expected: l.owner}
+func (l *Lock) deletion() store.Op {
+	return store.Op{Kind: store.Delete, Key: []byte(l.name), If: store.IfValue, Expected: l.owner}
 }
 
 // abandon deletes the key in the background. If that fails, the key expires.
 func (l *Lock) abandon() {
 	l.client.releases.begin()
-	call := l.client.inSession(&Call{Ops: []kv.Op{l.deletion()}, Done: func(*Call) { l.client.releases.end() }})
+	call := l.client.inSession(&Call{Ops: []store.Op{l.deletion()}, Done: func(*Call) { l.client.releases.end() }})
 	l.client.router.Submit([]*Call{call})
 }
 
@@ -209,7 +209,7 @@ func (l *Lock) abandon() {
 func (l *Lock) keep(sent time.Time) {
 	expiry := time.AfterFunc(time.Until(sent.Add(l.validity())), l.checkExpiry)
 	defer expiry.Stop()
-	begin := kv.Op{Kind: kv.Begin} // it needs no permission for MULTI
+	begin := store.Op{Kind: store.Begin} // it needs no permission for MULTI
 	renew := func(tx *Batch) error {
 		tx.Expire(l.name, l.ttl)
 		return nil
@@ -287,7 +287,7 @@ func (l *Lock) unlock(ctx context.Context, c *Client) error {
 	defer cancel()
 	result, err := c.one(ctx, l.deletion())
 	c.contention.isKnown.Store(true)
-	gone := result.Code == kv.Mismatch || errors.Is(err, ErrWrongType)
+	gone := result.Code == store.Mismatch || errors.Is(err, ErrWrongType)
 	if err != nil && !gone && !isDenial(err) {
 		l.abandon()
 	}
@@ -309,7 +309,7 @@ func (l *Lock) Transaction(ctx context.Context, queue func(tx *Batch) error) err
 	return t.end(l.transaction(ctx, c, c.multi(), queue))
 }
 
-func (l *Lock) transaction(ctx context.Context, c *Client, begin kv.Op, queue func(tx *Batch) error) error {
+func (l *Lock) transaction(ctx context.Context, c *Client, begin store.Op, queue func(tx *Batch) error) error {
 	commands, err := c.collect(queue)
 	if err != nil {
 		return err
@@ -319,7 +319,7 @@ func (l *Lock) transaction(ctx context.Context, c *Client, begin kv.Op, queue fu
 		if err != nil {
 			return err
 		}
-		return c.commit(ctx, begin, commands, []kv.Op{guard})
+		return c.commit(ctx, begin, commands, []store.Op{guard})
 	})
 	if failure, failed := err.(*Error); failed {
 		failAll(commands, failure.Code, failure.Err)
@@ -328,15 +328,15 @@ func (l *Lock) transaction(ctx context.Context, c *Client, begin kv.Op, queue fu
 }
 
 // guard returns an operation that aborts a transaction unless the key still belongs to this acquisition.
-func (l *Lock) guard(ctx context.Context, c *Client) (kv.Op, error) {
+func (l *Lock) guard(ctx context.Context, c *Client) (store.Op, error) {
 	if l.Err() == nil {
-		switch found, err := c.one(ctx, kv.Op{Kind: kv.Get, Key: []byte(l.name)}); {
+		switch found, err := c.one(ctx, store.Op{Kind: store.Get, Key: []byte(l.name)}); {
 		case isDenial(err), err != nil && !errors.Is(err, ErrInvalid):
-			return kv.Op{}, renamed(err, "transaction", l.name)
+			return store.Op{}, renamed(err, "transaction", l.name)
 		case bytes.Equal(found.Value, l.owner):
-			return kv.Op{Kind: kv.Require, Key: []byte(l.name), Version: found.Version}, nil
+			return store.Op{Kind: store.Require, Key: []byte(l.name), Version: found.Version}, nil
 		}
 		l.end(errLockGone)
 	}
-	return kv.Op{}, &Error{Code: Invalid, Op: "transaction", Key: l.name, Err: l.Err()}
+	return store.Op{}, &Error{Code: Invalid, Op: "transaction", Key: l.name, Err: l.Err()}
 }

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // contentionMemory is how long a client keeps queueing after it has seen waiters for a lock.
@@ -26,4 +26,4 @@ func (c *contention) isLikely() bool {
 }
 
 // canQueue reports whether the cluster has queues for locks.
-func (c *Client) canQueue() bool { return c.Map().Level >= kv.LimitsLevel }
+func (c *Client) canQueue() bool { return c.Map().Level >= store.LimitsLevel }

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // The errors of a client with [Config.User], for [errors.Is]. The client does not retry after them. An error that matches
@@ -54,7 +54,7 @@ func (c *Client) SetPassword(password string) error {
 }
 
 // as names the Redis command whose permission a user needs for an operation.
-func (c *Client) as(command string, op kv.Op) kv.Op {
+func (c *Client) as(command string, op store.Op) store.Op {
 	if c.isUser {
 		return op.As(command)
 	}
@@ -62,11 +62,11 @@ func (c *Client) as(command string, op kv.Op) kv.Op {
 }
 
 // probeOp returns a read of a whole partition that needs no permission. Only users can rely on the feature level of theirs.
-func (c *Client) probeOp() kv.Op {
+func (c *Client) probeOp() store.Op {
 	if c.isUser {
-		return kv.Op{Kind: kv.GetNotifications}
+		return store.Op{Kind: store.GetNotifications}
 	}
-	return kv.Op{Kind: kv.Size}
+	return store.Op{Kind: store.Size}
 }
 
 // isDenial reports whether a command has failed because of the client's user.

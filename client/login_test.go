@@ -18,8 +18,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 const clusterSecret, password = "the secret of the cluster", "open-sesame"
@@ -123,7 +123,7 @@ func TestEveryMethodNeedsExactlyItsCommands(t *testing.T) {
 		case "Submit":
 			s.allow("")
 			done := make(chan error, 1)
-			session.Submit([]*client.Call{{Ops: []kv.Op{{Kind: kv.Get}}, Done: func(c *client.Call) { done <- c.Err }}})
+			session.Submit([]*client.Call{{Ops: []store.Op{{Kind: store.Get}}, Done: func(c *client.Call) { done <- c.Err }}})
 			expectDenied(t, m.Name, <-done, client.ErrInvalid)
 		case "Ping", "Sync":
 			s.allow("")
@@ -221,7 +221,7 @@ func TestLockEndsWhenRenewalIsDenied(t *testing.T) {
 		s.allow(rules)
 		key := "lock without " + command
 		l := must(c.Lock(ctx, key, client.TTL(6*time.Second)))
-		for l.Err() == nil && must(c.Do(ctx, kv.Op{Kind: kv.Get, Key: []byte(key)}))[0].Version == l.Token() {
+		for l.Err() == nil && must(c.Do(ctx, store.Op{Kind: store.Get, Key: []byte(key)}))[0].Version == l.Token() {
 			time.Sleep(20 * time.Millisecond) // until the first renewal
 		}
 		must(0, l.Err())
@@ -260,7 +260,7 @@ func TestBlockedCommandEndsWithItsPermission(t *testing.T) {
 		s.allow(rules)
 		parked, done := make(chan struct{}), make(chan error, 1)
 		c.Submit([]*client.Call{{
-			Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte(test.command)))}, Block: true, Timeout: time.Minute,
+			Ops: []store.Op{store.DoOp(bytes.Fields([]byte(test.command)))}, Block: true, Timeout: time.Minute,
 			Parked: func() { close(parked) }, Done: func(c *client.Call) { done <- c.Err },
 		}})
 		<-parked

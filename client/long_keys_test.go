@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestLongKeys(t *testing.T) {
 	c, ctx := connect(), soon(t)
-	prefix := "long:" + strings.Repeat("k", kv.MaxKeyBytes-len("long:00"))
+	prefix := "long:" + strings.Repeat("k", store.MaxKeyBytes-len("long:00"))
 	var keys []string
 	for i := range 24 {
 		keys = append(keys, fmt.Sprintf("%s%02d", prefix, i))

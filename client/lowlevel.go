@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -15,12 +15,12 @@ import (
 // changed. To run a Redis command, use [Client.Command]. A [Config.Database] other than 0 replaces
 // the DB of each operation.
 //
-// Each operation succeeds or fails by itself: while memory is full, a Put has the code [kv.OutOfMemory], and a Delete
-// beside it takes effect. After a [kv.Begin], neither takes effect.
+// Each operation succeeds or fails by itself: while memory is full, a Put has the code [store.OutOfMemory], and a Delete
+// beside it takes effect. After a [store.Begin], neither takes effect.
 //
 // If the keys are in several partitions, a full partition refuses all operations. The results for keys that such a
 // call writes have the Version zero, because the version is assigned later. Read the key to get it.
-func (c *Client) Do(ctx context.Context, ops ...kv.Op) ([]kv.Result, error) {
+func (c *Client) Do(ctx context.Context, ops ...store.Op) ([]store.Result, error) {
 	c, t := c.startTrace(ctx, "DO")
 	results, err := c.run(ctx, &Call{Ops: ops})
 	return results, t.end(err)

@@ -6,8 +6,8 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -42,7 +42,7 @@ func (c *Client) Scan(ctx context.Context, r Range) iter.Seq2[Entry, error] {
 
 // scanAs is [Client.Scan] with the permission of the given Redis command.
 func (c *Client) scanAs(ctx context.Context, command string, r Range) iter.Seq2[Entry, error] {
-	op := c.as(command, kv.Op{Kind: kv.Scan, Key: []byte(r.From), End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values})
+	op := c.as(command, store.Op{Kind: store.Scan, Key: []byte(r.From), End: []byte(r.To), Match: []byte(r.Match), WithValues: r.Values})
 	if len(r.From) > shortKeyBytes { // it may follow the longest key, and be too long for a request
 		op.Key = []byte(strings.TrimSuffix(r.From, "\x00"))
 	}
@@ -59,7 +59,7 @@ func (c *Client) scanAs(ctx context.Context, command string, r Range) iter.Seq2[
 
 // scan merges the partitions itself, so that it reads each key once however the keys are spread. While keys move, it lets
 // the router merge them. Its position is a key, which is valid under every layout.
-func (c *Client) scan(ctx context.Context, op kv.Op, yield func(Entry, error) bool) {
+func (c *Client) scan(ctx context.Context, op store.Op, yield func(Entry, error) bool) {
 	for op.Key != nil {
 		if layout := c.Map().Placement(); !layout.Changing() {
 			op.Key, op.Cursor = c.scanLayout(ctx, op, layout, yield), 0
@@ -71,7 +71,7 @@ func (c *Client) scan(ctx context.Context, op kv.Op, yield func(Entry, error) bo
 }
 
 // scanLayout scans the partitions of one layout. If keys have moved, it returns the key from which the scan must continue.
-func (c *Client) scanLayout(ctx context.Context, op kv.Op, layout ring.Layout, yield func(Entry, error) bool) (next []byte) {
+func (c *Client) scanLayout(ctx context.Context, op store.Op, layout ring.Layout, yield func(Entry, error) bool) (next []byte) {
 	op.Limit = firstPagesKeys/layout.Count + 1
 	s := scanner{client: c, pageBytes: pagesBytes / layout.Count}
 	sources, calls := make(scanSources, layout.Count), make([]*Call, layout.Count)
@@ -85,7 +85,7 @@ func (c *Client) scanLayout(ctx context.Context, op kv.Op, layout ring.Layout, y
 		case call.Err != nil:
 			yield(Entry{}, call.Err)
 			return nil
-		case call.Results[0].Code == kv.Elsewhere:
+		case call.Results[0].Code == store.Elsewhere:
 			return op.Key
 		}
 		s.addPage(sources[p], &call.Results[0])
@@ -111,18 +111,18 @@ func (c *Client) scanLayout(ctx context.Context, op kv.Op, layout ring.Layout, y
 }
 
 // scanMovingPage scans one page of all partitions together, and returns the operation for the next page.
-func (c *Client) scanMovingPage(ctx context.Context, op kv.Op, yield func(Entry, error) bool) (next kv.Op) {
+func (c *Client) scanMovingPage(ctx context.Context, op store.Op, yield func(Entry, error) bool) (next store.Op) {
 	op.Limit = max(op.Limit, firstPagesKeys)
 	s, all := scanner{client: c, pageBytes: pagesBytes}, &scanSource{op: op, partition: router.Everywhere}
 	_, err := s.readPages(ctx, all)
 	for _, e := range all.entries {
 		if !yield(e, nil) {
-			return kv.Op{}
+			return store.Op{}
 		}
 	}
 	if err != nil {
 		yield(Entry{}, err)
-		return kv.Op{}
+		return store.Op{}
 	}
 	return all.op
 }
@@ -137,22 +137,22 @@ const (
 	pagesBytes = 16 << 20
 	// maxReadAheadBytes limits the memory of the entries that a scan has read and not yielded.
 	maxReadAheadBytes = 256 << 20
-	// shortKeyBytes is the longest key below [kv.LimitsLevel].
+	// shortKeyBytes is the longest key below [store.LimitsLevel].
 	shortKeyBytes = 16 << 10
-	// cursorHashBits is the most that a [kv.Cursor] holds.
+	// cursorHashBits is the most that a [store.Cursor] holds.
 	cursorHashBits = 63
 )
 
 // A scanSource is a partition that a scan reads, or all partitions together.
 type scanSource struct {
-	op        kv.Op // reads the next page; its Key is nil after the last page
+	op        store.Op // reads the next page; its Key is nil after the last page
 	partition int
 	assumes   uint64
 	entries   []Entry // read and not yet yielded
 }
 
 func (s *scanSource) call() *Call {
-	return &Call{Ops: []kv.Op{s.op}, Partition: s.partition, Assumes: s.assumes}
+	return &Call{Ops: []store.Op{s.op}, Partition: s.partition, Assumes: s.assumes}
 }
 
 func (s *scanSource) isComplete() bool { return len(s.entries) == 0 && s.op.Key == nil }
@@ -187,7 +187,7 @@ type scanner struct {
 // bytes returns about how much memory an entry takes.
 func (e *Entry) bytes() int { return 64 + len(e.Key) + len(e.Value) }
 
-// readPages reads the next page of a source with its [kv.Result.ExtraKeys], unless keys have moved.
+// readPages reads the next page of a source with its [store.Result.ExtraKeys], unless keys have moved.
 func (s *scanner) readPages(ctx context.Context, from *scanSource) (moved bool, err error) {
 	extraKeys := 0
 	for first := true; first || (from.op.Key != nil && extraKeys > 0 && s.heldBytes < maxReadAheadBytes); first = false {
@@ -196,7 +196,7 @@ func (s *scanner) readPages(ctx context.Context, from *scanSource) (moved bool, 
 			return false, err
 		}
 		page := &results[0]
-		if page.Code == kv.Elsewhere {
+		if page.Code == store.Elsewhere {
 			return true, nil
 		}
 		if first {
@@ -210,23 +210,23 @@ func (s *scanner) readPages(ctx context.Context, from *scanSource) (moved bool, 
 }
 
 // addPage adds the entries of a page to its source, and prepares the next read.
-func (s *scanner) addPage(to *scanSource, page *kv.Result) {
+func (s *scanner) addPage(to *scanSource, page *store.Result) {
 	before := s.heldBytes
 	for i, key := range page.Keys {
 		e := Entry{Key: string(key)}
 		if i < len(page.Values) {
 			e.Value = page.Values[i]
 		}
-		if page.Code == kv.OnlyRanges {
+		if page.Code == store.OnlyRanges {
 			e.Long = page.Number
 		}
 		to.entries = append(to.entries, e)
 		s.heldBytes += e.bytes()
 	}
 	if s.heldBytes-before < s.pageBytes/pageGrowth {
-		to.op.Limit = min(pageGrowth*to.op.Limit, kv.MaxScanKeys)
+		to.op.Limit = min(pageGrowth*to.op.Limit, store.MaxScanKeys)
 	}
-	to.op.Key, to.op.Cursor = page.Next, kv.Cursor(page.Next, cursorHashBits)
+	to.op.Key, to.op.Cursor = page.Next, store.Cursor(page.Next, cursorHashBits)
 }
 
 // take removes the first entry of a source.

@@ -7,15 +7,15 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A Script is a Lua script for [Client.Eval]. It is safe for concurrent use, and is usually a package-level variable.
 // It needs no loading: the client sends its hash, and the text only when a partition does not have it.
-type Script struct{ script *kv.Script }
+type Script struct{ script *store.Script }
 
 // NewScript returns the script with the given text. A syntax error is reported when the script runs.
-func NewScript(text string) *Script { return &Script{kv.NewScript([]byte(text))} }
+func NewScript(text string) *Script { return &Script{store.NewScript([]byte(text))} }
 
 // Hash returns the SHA-1 hash by which Redis clients know the script.
 func (s *Script) Hash() string { return s.script.Hash() }
@@ -65,11 +65,11 @@ func newEvalCommand(mistake error, words []string) *command {
 		arity := redisError(fmt.Sprintf("ERR wrong number of arguments for '%s' command", strings.ToLower(name)))
 		return newScriptCommand(errors.Join(mistake, arity), name, nil, nil)
 	}
-	return newScriptCommand(mistake, name, kv.NewScript([]byte(words[1])), words[2:])
+	return newScriptCommand(mistake, name, store.NewScript([]byte(words[1])), words[2:])
 }
 
 // newScriptCommand is [newCommand] for a script. The arguments begin with the number of keys.
-func newScriptCommand(mistake error, name string, s *kv.Script, args []string) *command {
+func newScriptCommand(mistake error, name string, s *store.Script, args []string) *command {
 	cmd := &command{name: name, script: true}
 	if mistake != nil {
 		cmd.fail(Invalid, mistake)

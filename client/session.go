@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A SessionConfig holds the options of a [Session].
@@ -78,7 +78,7 @@ func (c *Client) sync(ctx context.Context, keys []string) error {
 		slices.Sort(partitions)
 		var calls []*Call
 		for _, p := range slices.Compact(partitions) {
-			calls = append(calls, &Call{Ops: []kv.Op{c.probeOp()}, Partition: p, Assumes: layout.Number + 1, Linearizable: true})
+			calls = append(calls, &Call{Ops: []store.Op{c.probeOp()}, Partition: p, Assumes: layout.Number + 1, Linearizable: true})
 		}
 		c.runAll(ctx, calls)
 		moved = false
@@ -86,14 +86,14 @@ func (c *Client) sync(ctx context.Context, keys []string) error {
 			if call.Err != nil {
 				return renamed(call.Err, "sync", "")
 			}
-			moved = moved || call.Results[0].Code == kv.Elsewhere
+			moved = moved || call.Results[0].Code == store.Elsewhere
 		}
 	}
 	return nil
 }
 
 // run runs a call, in the session of c if it has one.
-func (c *Client) run(ctx context.Context, call *Call) ([]kv.Result, error) {
+func (c *Client) run(ctx context.Context, call *Call) ([]store.Result, error) {
 	results, err := c.router.Run(ctx, c.inSession(call))
 	convertDenial(err)
 	c.tracer.noteCalls(call)
@@ -115,7 +115,7 @@ func (c *Client) runAll(ctx context.Context, calls []*Call) {
 func (c *Client) inSession(call *Call) *Call {
 	if c.database != 0 {
 		call.Ops = slices.Clone(call.Ops) // the caller's operations must not be modified
-		kv.SetDB(call.Ops, c.database)
+		store.SetDB(call.Ops, c.database)
 	}
 	if c.session != nil {
 		call.Session, call.Linearizable = c.session, call.Linearizable || c.linearizable

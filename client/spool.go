@@ -7,7 +7,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A spool holds the complete input of an upload, so that an input that breaks off never replaces a value.
@@ -26,7 +26,7 @@ func (s *spool) fill(ctx context.Context, r io.Reader) error {
 		return nil
 	}
 	var inMemory []io.Reader
-	for more := true; more && s.size <= kv.MaxLongBytes && ctx.Err() == nil; {
+	for more := true; more && s.size <= store.MaxLongBytes && ctx.Err() == nil; {
 		piece, err := readPiece(r, pieceBytes)
 		if err != nil {
 			return err

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Set sets the value of a key and reports whether it did, which is always the case without a condition. It accepts one
@@ -30,7 +30,7 @@ func (b *Batch) Set(key, value string, opts ...Option) *Result[bool] {
 
 // Put is [Client.Set] for a byte slice, without options.
 func (c *Client) Put(ctx context.Context, key string, value []byte) error {
-	_, err := c.oneAs(ctx, "SET", kv.Op{Kind: kv.Put, Key: []byte(key), Value: value})
+	_, err := c.oneAs(ctx, "SET", store.Op{Kind: store.Put, Key: []byte(key), Value: value})
 	return err
 }
 
@@ -41,8 +41,8 @@ func (b *Batch) Put(key string, value []byte) *Status {
 
 // Get returns the value of a key as bytes. For a value above 64 MiB, the error wraps [ErrLong].
 func (c *Client) Get(ctx context.Context, key string) (value []byte, found bool, err error) {
-	r, err := c.oneAs(ctx, "GET", kv.Op{Kind: kv.Get, Key: []byte(key)})
-	return r.Value, err == nil && r.Code == kv.OK, err
+	r, err := c.oneAs(ctx, "GET", store.Op{Kind: store.Get, Key: []byte(key)})
+	return r.Value, err == nil && r.Code == store.OK, err
 }
 
 // Get queues [Client.Get].
@@ -105,12 +105,12 @@ func (b *Batch) MSet(values map[string]string) *Status {
 func (c *Client) CompareAndSet(
 	ctx context.Context, key string, expected, value []byte,
 ) (swapped bool, err error) {
-	op := kv.Op{Kind: kv.Put, Key: []byte(key), Value: value, If: kv.IfValue, Expected: expected}
+	op := store.Op{Kind: store.Put, Key: []byte(key), Value: value, If: store.IfValue, Expected: expected}
 	if expected == nil {
-		op.If = kv.IfAbsent
+		op.If = store.IfAbsent
 	}
 	r, err := c.oneAs(ctx, "SET", op)
-	return err == nil && r.Code == kv.OK, err
+	return err == nil && r.Code == store.OK, err
 }
 
 // CompareAndSet queues [Client.CompareAndSet].
@@ -134,7 +134,7 @@ func (b *Batch) CompareAndDelete(key string, expected []byte) *Result[bool] {
 // Increment adds delta, which may be negative, to the integer at a key and returns the sum (INCRBY). A missing key
 // counts as 0.
 func (c *Client) Increment(ctx context.Context, key string, delta int64) (sum int64, err error) {
-	r, err := c.oneAs(ctx, "INCRBY", kv.Op{Kind: kv.Add, Key: []byte(key), Delta: delta})
+	r, err := c.oneAs(ctx, "INCRBY", store.Op{Kind: store.Add, Key: []byte(key), Delta: delta})
 	return r.Number, err
 }
 
@@ -156,7 +156,7 @@ func (b *Batch) IncrementFloat(key string, delta float64) *Result[float64] {
 // Append appends to the value of a key, or creates it, and returns the new length. If that would exceed 8 MiB, the
 // error wraps [ErrValueTooLarge].
 func (c *Client) Append(ctx context.Context, key string, value []byte) (length int64, err error) {
-	r, err := c.oneAs(ctx, "APPEND", kv.Op{Kind: kv.Append, Key: []byte(key), Value: value})
+	r, err := c.oneAs(ctx, "APPEND", store.Op{Kind: store.Append, Key: []byte(key), Value: value})
 	return r.Number, err
 }
 
@@ -180,7 +180,7 @@ func withPairs(pairs map[string]string, args ...string) []string {
 }
 
 // oneAs is [Client.one] for an operation that is a whole command, which the hook sees under the given name.
-func (c *Client) oneAs(ctx context.Context, name string, op kv.Op) (kv.Result, error) {
+func (c *Client) oneAs(ctx context.Context, name string, op store.Op) (store.Result, error) {
 	c, t := c.startTrace(ctx, name)
 	result, err := c.one(ctx, op)
 	return result, t.end(err)
@@ -189,13 +189,13 @@ func (c *Client) oneAs(ctx context.Context, name string, op kv.Op) (kv.Result, e
 // A singleCall holds the memory of a call with one operation, which is more than half of what a Get would allocate.
 type singleCall struct {
 	Call
-	ops [1]kv.Op
+	ops [1]store.Op
 }
 
 var singleCalls = sync.Pool{New: func() any { return new(singleCall) }}
 
 // one runs a single operation, and converts unexpected result codes to errors.
-func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
+func (c *Client) one(ctx context.Context, op store.Op) (store.Result, error) {
 	single := singleCalls.Get().(*singleCall)
 	call := &single.Call
 	call.Ops = append(single.ops[:0], op)
@@ -211,29 +211,29 @@ func (c *Client) one(ctx context.Context, op kv.Op) (kv.Result, error) {
 }
 
 // runOne is [Client.one] for a call that has its operation already.
-func (c *Client) runOne(ctx context.Context, call *Call) (kv.Result, error) {
+func (c *Client) runOne(ctx context.Context, call *Call) (store.Result, error) {
 	results, err := c.run(ctx, call)
 	if err != nil {
-		return kv.Result{}, err
+		return store.Result{}, err
 	}
 	var cause error
 	switch results[0].Code {
-	case kv.NotANumber:
+	case store.NotANumber:
 		cause = ErrNotANumber
-	case kv.Overflow:
+	case store.Overflow:
 		cause = ErrOverflow
-	case kv.TooLarge:
+	case store.TooLarge:
 		cause = ErrValueTooLarge
-	case kv.WrongType:
+	case store.WrongType:
 		cause = ErrWrongType
-	case kv.OutOfMemory:
-		return kv.Result{}, router.NewError(call, Overloaded, replyError(results[0].ErrorText()))
-	case kv.DiskFull:
-		return kv.Result{}, router.NewError(call, Overloaded, ErrDiskFull)
-	case kv.OnlyRanges:
+	case store.OutOfMemory:
+		return store.Result{}, router.NewError(call, Overloaded, replyError(results[0].ErrorText()))
+	case store.DiskFull:
+		return store.Result{}, router.NewError(call, Overloaded, ErrDiskFull)
+	case store.OnlyRanges:
 		cause = ErrLong
 	default:
 		return results[0], nil
 	}
-	return kv.Result{}, router.NewError(call, Invalid, cause)
+	return store.Result{}, router.NewError(call, Invalid, cause)
 }

@@ -16,7 +16,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A recorder keeps what a hook has seen.
@@ -60,7 +60,7 @@ func queueTwo(b *client.Batch) error {
 func sampleArguments(ctx context.Context, method reflect.Type, word string) (args []reflect.Value) {
 	samples := []any{
 		ctx, word, []byte(word), []string{word}, map[string]string{word: "0"}, int64(1), time.Hour, client.Left, queueTwo,
-		actors.NodeID(1), client.NewScript("return 1"), bytes.NewBufferString(word), []kv.Op{{Kind: kv.Get, Key: []byte(word)}},
+		actors.NodeID(1), client.NewScript("return 1"), bytes.NewBufferString(word), []store.Op{{Kind: store.Get, Key: []byte(word)}},
 	}
 	for parameter := range method.Ins() {
 		arg := reflect.Zero(parameter)
@@ -168,7 +168,7 @@ func TestHookSeesCommandsAndNotTheirSteps(t *testing.T) {
 		}},
 		{"SUBMIT SUBMIT", 1, func() {
 			done := make(chan *client.Call, 1)
-			c.Submit([]*client.Call{{Ops: []kv.Op{{Kind: kv.Get}}, Done: func(call *client.Call) { done <- call }}})
+			c.Submit([]*client.Call{{Ops: []store.Op{{Kind: store.Get}}, Done: func(call *client.Call) { done <- call }}})
 			c.Submit([]*client.Call{<-done})
 			<-done
 		}},

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // ErrConflict is the cause of the error with which [Client.Watch] gives up. The transaction had no effect.
@@ -62,7 +62,7 @@ func (c *Client) watch(ctx context.Context, update func(tx *Batch) error, keys [
 
 // guards returns operations that abort a transaction if one of the keys changes from now on. Each partition is read
 // separately, because a guard needs the stamp of its own partition.
-func (c *Client) guards(ctx context.Context, keys []string) ([]kv.Op, error) {
+func (c *Client) guards(ctx context.Context, keys []string) ([]store.Op, error) {
 	var reads []*Call
 	m, readOf := c.Map(), map[int]*Call{}
 	for _, key := range keys {
@@ -71,16 +71,16 @@ func (c *Client) guards(ctx context.Context, keys []string) ([]kv.Op, error) {
 			readOf[p] = &Call{}
 			reads = append(reads, readOf[p])
 		}
-		readOf[p].Ops = append(readOf[p].Ops, c.as("watch", kv.Op{Kind: kv.Exists, Key: []byte(key)}))
+		readOf[p].Ops = append(readOf[p].Ops, c.as("watch", store.Op{Kind: store.Exists, Key: []byte(key)}))
 	}
 	c.runAll(ctx, reads)
-	guards := make([]kv.Op, 0, len(keys))
+	guards := make([]store.Op, 0, len(keys))
 	for _, read := range reads {
 		if read.Err != nil {
 			return nil, renamed(read.Err, "watch", string(read.Ops[0].Key))
 		}
 		for i, op := range read.Ops {
-			guards = append(guards, kv.Op{Kind: kv.Require, Key: op.Key, Version: read.Results[i].Version, Since: read.Stamp})
+			guards = append(guards, store.Op{Kind: store.Require, Key: op.Key, Version: read.Results[i].Version, Since: read.Stamp})
 		}
 	}
 	return guards, nil
@@ -97,23 +97,23 @@ func (c *Client) collect(queue func(tx *Batch) error) ([]*command, error) {
 }
 
 // multi returns the first operation of an application's transaction.
-func (c *Client) multi() kv.Op { return c.as("multi", kv.Op{Kind: kv.Begin}) }
+func (c *Client) multi() store.Op { return c.as("multi", store.Op{Kind: store.Begin}) }
 
 // commit runs commands atomically if the guards hold, and returns a [conflict] if they do not.
-func (c *Client) commit(ctx context.Context, begin kv.Op, commands []*command, guards []kv.Op) error {
-	ops := append([]kv.Op{begin}, guards...)
+func (c *Client) commit(ctx context.Context, begin store.Op, commands []*command, guards []store.Op) error {
+	ops := append([]store.Op{begin}, guards...)
 	for _, cmd := range commands {
 		ops = append(ops, cmd.translation.Ops...)
 	}
 	if len(ops) == 1 {
 		return nil
 	}
-	if i := slices.IndexFunc(ops, func(o kv.Op) bool { return len(o.Key) > 0 }); i >= 0 {
+	if i := slices.IndexFunc(ops, func(o store.Op) bool { return len(o.Key) > 0 }); i >= 0 {
 		ops[0].Key = ops[i].Key
 	}
 	failure := &Error{Op: "transaction", Key: string(ops[0].Key)}
 	results, err := c.run(ctx, &Call{Ops: ops})
-	switch cause := kv.AbortedBy(results); {
+	switch cause := store.AbortedBy(results); {
 	case err != nil:
 		failure.Code, failure.Err = err.(*Error).Code, err.(*Error).Err
 	case cause == nil:
@@ -124,10 +124,10 @@ func (c *Client) commit(ctx context.Context, begin kv.Op, commands []*command, g
 			results = results[n:]
 		}
 		return firstError(commands)
-	case cause.Code == kv.Mismatch:
+	case cause.Code == store.Mismatch:
 		failure.Code, failure.Err = Unavailable, ErrConflict
 		return conflict{failure, commands}
-	case cause.Code == kv.OnlyRanges:
+	case cause.Code == store.OnlyRanges:
 		failure.Code, failure.Err = Invalid, ErrLong
 	default:
 		refusal := redisError(cause.ErrorText())

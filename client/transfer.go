@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // pieceBytes is how much of a long value is written or read by one call. It works at every
@@ -24,12 +24,12 @@ func (c *Client) download(ctx context.Context, key string, w io.Writer) (size in
 	var version uint64
 	step := int64(c.scale.Bytes(pieceBytes))
 	for at := int64(0); at < size || !found; at += step {
-		op := kv.Op{Kind: kv.Range, Key: []byte(key), Offset: at, Until: at + step}
+		op := store.Op{Kind: store.Range, Key: []byte(key), Offset: at, Until: at + step}
 		part, err := c.one(ctx, c.as("get", op))
 		switch {
 		case err != nil:
 			return 0, false, err
-		case part.Code == kv.Absent && !found:
+		case part.Code == store.Absent && !found:
 			return 0, false, nil
 		case found && part.Version != version:
 			return 0, false, &Error{Code: Unavailable, Op: op.Kind.String(), Key: key, Err: ErrChanged}
@@ -57,13 +57,13 @@ func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int6
 func (c *Client) upload(ctx context.Context, key string, r io.Reader) (size int64, err error) {
 	var input spool
 	defer input.close()
-	op := kv.Op{Kind: kv.Put, Key: []byte(key)}
+	op := store.Op{Kind: store.Put, Key: []byte(key)}
 	switch err := input.fill(ctx, r); {
 	case err != nil:
 		return 0, err
 	case ctx.Err() != nil:
 		return 0, &Error{Code: Unavailable, Op: op.Kind.String(), Key: key, Err: context.Cause(ctx)}
-	case input.size > kv.MaxLongBytes:
+	case input.size > store.MaxLongBytes:
 		return 0, &Error{Code: Invalid, Op: op.Kind.String(), Key: key, Err: ErrValueTooLarge}
 	}
 	for {
@@ -78,13 +78,13 @@ func (c *Client) upload(ctx context.Context, key string, r io.Reader) (size int6
 			return size, afterWrites(err.(*Error))
 		case err != nil:
 			return 0, err
-		case result.Code == kv.Mismatch:
+		case result.Code == store.Mismatch:
 			return size, &Error{Code: Unknown, Op: op.Kind.String(), Key: key, Err: ErrChanged}
 		}
 		size += int64(len(op.Value))
 		if size == input.size {
 			return size, nil
 		}
-		op = kv.Op{Kind: kv.Append, Key: op.Key, Long: true, If: kv.IfVersion, Version: result.Version}
+		op = store.Op{Kind: store.Append, Key: op.Key, Long: true, If: store.IfVersion, Version: result.Version}
 	}
 }

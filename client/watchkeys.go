@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // ErrNotificationsOff means that the cluster does not publish the keyspace notifications that [Client.WatchKeys] needs.
@@ -61,11 +61,11 @@ func (c *Client) WatchKeys(ctx context.Context, pattern string) (*KeyWatcher, er
 }
 
 // mayFollowGaps reports whether all nodes permit a subscription to a [notify.GapChannel]. Earlier releases deny it to users.
-func (c *Client) mayFollowGaps() bool { return !c.isUser || c.Map().Level >= kv.LimitsLevel }
+func (c *Client) mayFollowGaps() bool { return !c.isUser || c.Map().Level >= store.LimitsLevel }
 
 // checkNotifications returns the stamp at which partition 0 had notifications turned on.
 func (c *Client) checkNotifications(ctx context.Context) (stamp uint64, err error) {
-	call := &Call{Ops: []kv.Op{{Kind: kv.GetNotifications}}, Linearizable: true}
+	call := &Call{Ops: []store.Op{{Kind: store.GetNotifications}}, Linearizable: true}
 	results, err := c.run(ctx, call)
 	if err != nil {
 		return 0, err
@@ -91,7 +91,7 @@ func gapError(cause notify.GapCause) error {
 	return ErrMessagesLost
 }
 
-// superviseWatcher ends a subscription when notifications are turned off, which clusters below [kv.LimitsLevel] do not
+// superviseWatcher ends a subscription when notifications are turned off, which clusters below [store.LimitsLevel] do not
 // announce. It also ends one that has missed the gaps since an upgrade. The subscription notices other failures itself.
 func (c *Client) superviseWatcher(s *Subscription, followsGaps bool) {
 	for {

@@ -4,9 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -31,7 +31,7 @@ func TestDefaultsAreAsDocumented(t *testing.T) {
 		{"heartbeat interval", c.Raft.HeartbeatInterval, 100 * time.Millisecond},
 		{"heartbeats before a group quiesces", c.Raft.QuiesceAfter, 20},
 		{"clock drift that leases tolerate", c.Raft.ClockDrift, 0.2},
-		{"session TTL", time.Duration(kv.SessionTTL), 10 * time.Minute},
+		{"session TTL", time.Duration(store.SessionTTL), 10 * time.Minute},
 		{"snapshot fetch timeout", snapshot.DefaultFetchTimeout, 30 * time.Second},
 	} {
 		if d.got != d.want {

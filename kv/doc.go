@@ -1,35 +1,33 @@
-// Package kv is the state of one partition: a deterministic store of keys and values that runs typed operations, and the
-// Redis commands of package redis.
+// Package kv is the folder of the whole server. Its subfolders are listed here from the core outwards.
 //
-// Two stores that apply the same commands under the same stamps hold the same state, give the same replies, byte for
-// byte, and have the same [Store.Hash]. There are no other inputs, such as a clock or randomness.
+// A request passes through these packages:
 //
-// A store remembers the replies of recent commands, so that a command that is in the log twice runs once (see
-// [Session]). A snapshot is encoded while the store keeps running, and is loaded elsewhere (see [Snapshot] and [Loader]).
-// The keys and values themselves, with their indexes, are in the package kv/internal/table.
+//	server/resp  the Redis front end, which parses commands and writes replies
+//	router       finds the partition and its leader, and batches and retries requests
+//	node         the root actor of a node, which starts the replicas and exchanges heartbeats
+//	store        the state machine of one partition, which a replica runs (see raft/peer)
+//	redis        the table of Redis commands, and their implementations
+//	collection   lists, sets, hashes, sorted sets and streams
 //
-// To follow a write, read [Store.Apply] in store.go, then Store.runOne in operation.go, and then keyspace.set in
-// keyspace.go.
+// These packages keep the cluster together:
 //
-// # Commands
+//	directory    the replicated state machine that holds the members and the placement
+//	controller   detects failed nodes, and moves replicas and leaders
+//	wire         the messages between clients and nodes
+//	readiness    the rules for when a node is ready
+//	server       runs a node on Hollywood, TCP and real disks
 //
-// A [Command] is a list of operations, each an [Op] of some [Kind], and its [Reply] has a [Result] for each. A Redis command is
-// translated into operations, which may belong to several partitions. A store undoes a transaction that fails. It
-// assembles a large command from several log entries, and runs it in time slices. A [Script] runs in every replica.
+// These packages add features:
 //
-// Operations see the keys through a keyspace, which keeps their versions and the means to undo changes. Keys and hash
-// fields expire by the time in the log. Published messages and changed keys leave a store as an [Event].
+//	pubsub, notify    subscriptions and keyspace notifications
+//	eviction, scope   eviction policies, and the keys to which a setting applies
+//	reply             the encoding of Redis replies
+//	importer          import from Redis
+//	backup, archive   copies of a running cluster
+//	recovery          offline repair after the loss of a majority
+//	internal          parts that other modules cannot import
 //
-// # Memory and disk space
+// The names in this package are aliases for programs that were written before the store had its own folder.
 //
-// A store estimates its own size. It refuses operations while a node is full, and undoes a command that adds more than
-// its log entry allows. Only the leader chooses the keys to evict, and all replicas remove them through the log.
-//
-// # Several partitions
-//
-// Work across partitions runs in rounds of two-phase commit, which docs/internals/transactions.md explains. A store
-// runs the [Step], [Try] and [Decide] of a round, and holds its locks. The coordinator's side begins in program.go, which turns
-// a call into operations of single partitions.
-//
-// docs/internals/partitions.md explains how keys move between stores when the partition count changes.
+// Deprecated: Use [github.com/understudy-kv/understudy/kv/store].
 package kv

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -35,7 +35,7 @@ type generation struct {
 
 	// These fields describe the generation up to its problem, if it has one.
 	state   state
-	flushes []kv.Flush
+	flushes []store.Flush
 	sizes   []int64      // of each segment
 	cuts    []raft.Stamp // the last cut at the end of each segment
 	problem error

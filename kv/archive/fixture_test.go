@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -15,13 +15,15 @@ import (
 // A source is a partition that writes one key with each entry.
 type source struct {
 	t       testing.TB
-	store   *kv.Store
+	store   *store.Store
 	index   raft.Index
 	tag     uint32 // of its next generations
 	cluster uint64
 }
 
-func newSource(t testing.TB) *source { return &source{t: t, store: kv.New(), tag: 0xabc, cluster: 7} }
+func newSource(t testing.TB) *source {
+	return &source{t: t, store: store.New(), tag: 0xabc, cluster: 7}
+}
 
 func (s *source) check(err error) {
 	s.t.Helper()
@@ -33,14 +35,14 @@ func (s *source) check(err error) {
 // put applies an entry that writes the key "k" followed by its stamp, and returns its page.
 func (s *source) put(stamp raft.Stamp) *message.LogPage {
 	s.index++
-	data := kv.Command{
-		Session: kv.Session{ID: 1, Born: 1, Serial: uint64(s.index), Acked: uint64(s.index - 1)},
-		Ops:     []kv.Op{{Kind: kv.Put, Key: fmt.Append(nil, "k", uint64(stamp)), Value: []byte("v")}},
+	data := store.Command{
+		Session: store.Session{ID: 1, Born: 1, Serial: uint64(s.index), Acked: uint64(s.index - 1)},
+		Ops:     []store.Op{{Kind: store.Put, Key: fmt.Append(nil, "k", uint64(stamp)), Value: []byte("v")}},
 	}.AppendTo(nil)
 	s.store.Apply(uint64(stamp), data)
 	return &message.LogPage{
 		Entries: []raft.Entry{{Index: s.index, Term: 1, Stamp: stamp, Kind: raft.Command, Data: data}},
-		Hash:    s.store.Hash(), Notes: kv.Flushes{Complete: true}.AppendTo(nil),
+		Hash:    s.store.Hash(), Notes: store.Flushes{Complete: true}.AppendTo(nil),
 	}
 }
 
@@ -108,7 +110,7 @@ func mustOpen(t testing.TB, files Files) *Archive {
 	return a
 }
 
-func emptyStore(int) *kv.Store { return kv.New() }
+func emptyStore(int) *store.Store { return store.New() }
 
 // keysAt returns the sorted keys of a moment, and its metadata.
 func keysAt(a *Archive, at raft.Stamp) (keys, metadata string, err error) {
@@ -118,7 +120,7 @@ func keysAt(a *Archive, at raft.Stamp) (keys, metadata string, err error) {
 	}
 	defer m.Close()
 	var all []string
-	err = m.Cut.Replay(m, emptyStore, func(_ int, s *kv.Store) error {
+	err = m.Cut.Replay(m, emptyStore, func(_ int, s *store.Store) error {
 		for item := range s.Items() {
 			all = append(all, item.Key)
 		}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -178,8 +178,8 @@ func (g *generation) index(files Files, at, cut raft.Stamp, progress Progress) (
 	if last.cut < min(cut, g.state.last.cut) {
 		return nil, errors.New("the files have changed while they were read")
 	}
-	if level := uint64(last.level); level > kv.Level {
-		return nil, fmt.Errorf("the cluster was at feature level %d, and this release supports only level %d; use the nodes' release", level, kv.Level)
+	if level := uint64(last.level); level > store.Level {
+		return nil, fmt.Errorf("the cluster was at feature level %d, and this release supports only level %d; use the nodes' release", level, store.Level)
 	}
 	return &x.Moment, nil
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -21,10 +21,10 @@ func TestEntriesThatPanic(t *testing.T) {
 	}
 	s.follow(w, 40)
 	w.close()
-	broken := func(int) *kv.Store { // it panics at any earlier stamp, unless a snapshot replaces it
-		store := kv.New()
-		store.Apply(99, nil)
-		return store
+	broken := func(int) *store.Store { // it panics at any earlier stamp, unless a snapshot replaces it
+		state := store.New()
+		state.Apply(99, nil)
+		return state
 	}
 
 	a := mustOpen(t, dir)
@@ -32,7 +32,7 @@ func TestEntriesThatPanic(t *testing.T) {
 		m, err := a.At(at, nil)
 		s.check(err)
 		defer m.Close()
-		return m.Cut.Replay(m, broken, func(int, *kv.Store) error { return nil })
+		return m.Cut.Replay(m, broken, func(int, *store.Store) error { return nil })
 	}
 	const want = "partition 2: a bug caused a panic at log entry 1: kv: stamp 25 after 99; this binary can replay the partition only up to position 24"
 	if err := restore(25); fmt.Sprint(err) != want {

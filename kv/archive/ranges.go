@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -84,8 +84,8 @@ func (a *Archive) gapBetween(g, next *generation) error {
 
 // Flushes returns the flushes before which the state can be restored, oldest first. The list is incomplete if a node
 // could not report them, because it had just restarted or ran an earlier release. [Archive.Verify] completes it.
-func (a *Archive) Flushes() kv.Flushes {
-	all := kv.Flushes{Complete: true}
+func (a *Archive) Flushes() store.Flushes {
+	all := store.Flushes{Complete: true}
 	for _, g := range a.usable() {
 		for _, f := range g.flushes {
 			if before := raft.Stamp(f.Stamp - 1); before >= g.state.start && before <= g.state.last.cut {
@@ -94,7 +94,7 @@ func (a *Archive) Flushes() kv.Flushes {
 		}
 		all.Complete = all.Complete && g.state.unnoted <= g.state.start
 	}
-	slices.SortFunc(all.List, func(x, y kv.Flush) int {
+	slices.SortFunc(all.List, func(x, y store.Flush) int {
 		return cmp.Or(cmp.Compare(x.Stamp, y.Stamp), cmp.Compare(databaseOf(x), databaseOf(y)))
 	})
 	all.List = slices.Compact(all.List) // generations overlap
@@ -102,7 +102,7 @@ func (a *Archive) Flushes() kv.Flushes {
 }
 
 // databaseOf returns -1 for a flush of all databases.
-func databaseOf(f kv.Flush) int {
+func databaseOf(f store.Flush) int {
 	if f.OnlyDB {
 		return int(f.DB)
 	}

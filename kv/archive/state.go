@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -26,8 +26,8 @@ type state struct {
 	newestCommand       raft.Stamp // of any partition; unlike the other entries, commands are caused by clients
 	baseBytes, logBytes uint64
 
-	flushes []kv.Flush // of the current segment
-	unnoted raft.Stamp // the newest command of which the replica could not say whether it was a flush
+	flushes []store.Flush // of the current segment
+	unnoted raft.Stamp    // the newest command of which the replica could not say whether it was a flush
 }
 
 // An ending says why a generation was not continued.
@@ -160,7 +160,7 @@ func (s *state) addPage(r *record) error {
 		s.logBytes += uint64(max(len(r.body), minPageBytes))
 	}
 	if r.partition == 0 {
-		noted, err := kv.DecodeFlushes(r.page.Notes)
+		noted, err := store.DecodeFlushes(r.page.Notes)
 		if err == nil {
 			s.flushes = append(s.flushes, noted.List...)
 		}
@@ -182,7 +182,7 @@ func (s *state) encode() []byte {
 	b = field.AppendNumber(b, 4, uint64(s.ending))
 	b = field.AppendNumber(b, 5, s.baseBytes)
 	b = field.AppendNumber(b, 6, s.logBytes)
-	b = field.AppendBytes(b, 7, kv.Flushes{List: s.flushes}.AppendTo(nil))
+	b = field.AppendBytes(b, 7, store.Flushes{List: s.flushes}.AppendTo(nil))
 	b = field.AppendNumber(b, 8, uint64(s.unnoted))
 	return field.AppendNumber(b, 9, uint64(s.newestCommand))
 }
@@ -211,7 +211,7 @@ func decodeState(b []byte) (s state, err error) {
 		case 6:
 			s.logBytes = r.Uint()
 		case 7:
-			flushes, err := kv.DecodeFlushes(r.Bytes())
+			flushes, err := store.DecodeFlushes(r.Bytes())
 			r.Check(err == nil)
 			s.flushes = flushes.List
 		case 8:

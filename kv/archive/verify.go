@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/panics"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // VerifyOptions say how an archive is verified.
 type VerifyOptions struct {
 	// Empty returns the store of a partition before its first entry.
-	Empty func(partition int) *kv.Store
+	Empty func(partition int) *store.Store
 	// Progress, unless nil, returns the progress of a step: checking the files of a base, or replaying them.
 	Progress func(base, bases int, replaying bool) Progress
 }
@@ -74,9 +74,9 @@ func (a *Archive) Verify(o VerifyOptions) (Verified, error) {
 }
 
 // replay replays all of a generation. An entry that causes a panic ends the generation, because earlier moments can still be restored.
-func (g *generation) replay(m *Moment, empty func(partition int) *kv.Store) error {
+func (g *generation) replay(m *Moment, empty func(partition int) *store.Store) error {
 	for {
-		err := m.Cut.Replay(m, empty, func(partition int, s *kv.Store) error {
+		err := m.Cut.Replay(m, empty, func(partition int, s *store.Store) error {
 			if partition == 0 {
 				g.addFlushes(s)
 			}
@@ -134,7 +134,7 @@ func (g *generation) indexAll(files Files, progress Progress) (*Moment, error) {
 }
 
 // addFlushes adds the flushes that the replay of partition 0 has run.
-func (g *generation) addFlushes(s *kv.Store) {
+func (g *generation) addFlushes(s *store.Store) {
 	replayed := s.Flushes(uint64(g.state.start)+1, uint64(maxStamp))
 	g.flushes = append(g.flushes, replayed.List...)
 	if replayed.Complete {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -478,15 +478,15 @@ func (a *Actor) abandonCut() {
 
 // placementQuery asks partition 0 for its layout, and in how many groups rounds have committed steps. Keys may have moved
 // to groups that an outdated map lacks.
-var placementQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
+var placementQuery = store.Command{Ops: []store.Op{store.StepHeader{}.Op(store.Try)}}.AppendTo(nil)
 
 // firstLayoutQuery is valid at every feature level. It is locked during the first move of keys, and misplaced after it.
-var firstLayoutQuery = kv.Command{Ops: []kv.Op{{Kind: kv.Size}}, Assumes: 1}.AppendTo(nil)
+var firstLayoutQuery = store.Command{Ops: []store.Op{{Kind: store.Size}}, Assumes: 1}.AppendTo(nil)
 
 // layoutQuery returns the query of a close request to partition 0. Keys may have moved even if the map's feature level
 // does not allow that, because the map may be outdated.
 func (a *Actor) layoutQuery() []byte {
-	if a.m.Level < kv.KeyspaceLevel {
+	if a.m.Level < store.KeyspaceLevel {
 		return firstLayoutQuery
 	}
 	return placementQuery
@@ -494,11 +494,11 @@ func (a *Actor) layoutQuery() []byte {
 
 // needsNewerMap reports whether the answer to a close request shows that the map may lack groups that hold keys.
 func (a *Actor) needsNewerMap(answer []byte) bool {
-	reply, err := kv.DecodeReply(answer)
+	reply, err := store.DecodeReply(answer)
 	if err != nil {
 		return false
 	}
-	if reply.Verdict == kv.Locked || reply.Verdict == kv.Misplaced {
+	if reply.Verdict == store.Locked || reply.Verdict == store.Misplaced {
 		return true
 	}
 	return !a.single && len(reply.Results) == 1 && reply.Results[0].CommittedPartitions() > len(a.parts)

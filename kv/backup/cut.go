@@ -7,8 +7,8 @@ import (
 	"io"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/panics"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -34,10 +34,10 @@ var ErrDiverged = errors.New("the replayed state differs from the cluster's; use
 
 // Replay rebuilds the stores of the partitions one after the other, and passes each to use, which must not keep it. The
 // function empty returns the store of a partition before its first entry. A panic of a store is returned as an error.
-func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *kv.Store, use func(partition int, s *kv.Store) error) error {
-	var committed []kv.StepID
+func (c Cut) Replay(spool io.ReaderAt, empty func(partition int) *store.Store, use func(partition int, s *store.Store) error) error {
+	var committed []store.StepID
 	r := spoolReader{spool: spool}
-	var s *kv.Store
+	var s *store.Store
 	rebuild := func(p int, part Copy) (err error) {
 		if s, err = r.load(empty(p), part.Snapshot); err != nil {
 			return err
@@ -97,7 +97,7 @@ func (r *spoolReader) read(e Extent) ([]byte, error) {
 }
 
 // load returns the store of a snapshot, or the empty one if there is no snapshot.
-func (r *spoolReader) load(empty *kv.Store, pieces []Extent) (*kv.Store, error) {
+func (r *spoolReader) load(empty *store.Store, pieces []Extent) (*store.Store, error) {
 	if len(pieces) == 0 {
 		return empty, nil
 	}
@@ -115,7 +115,7 @@ func (r *spoolReader) load(empty *kv.Store, pieces []Extent) (*kv.Store, error) 
 }
 
 // apply applies the entries up to the cut, and compares the store's hash with the replica's wherever a page has one.
-func (r *spoolReader) apply(s *kv.Store, pages []Extent, cut raft.Stamp) error {
+func (r *spoolReader) apply(s *store.Store, pages []Extent, cut raft.Stamp) error {
 	for _, extent := range pages {
 		encoded, err := r.read(extent)
 		if err != nil {

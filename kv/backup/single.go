@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -60,7 +60,7 @@ func (a *Actor) closeWholeCut(p *part) {
 // finishWholeCut takes the answer to [placementQuery], and ends the backup unless keys may have moved since it began.
 // A pending move counts, because its keys may already be in use in their new partitions.
 func (a *Actor) finishWholeCut(answer []byte) {
-	if reply, err := kv.DecodeReply(answer); err == nil && len(reply.Results) == 1 {
+	if reply, err := store.DecodeReply(answer); err == nil && len(reply.Results) == 1 {
 		if r := &reply.Results[0]; r.Layout().Number != a.m.Layout.Number || r.HasPendingLayout() {
 			a.ctx.Mark(markKeysMoved)
 			a.copyAllGroups()

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -40,7 +40,7 @@ func TestASinglePartitionIsCopiedFromANewSnapshot(t *testing.T) {
 		{"the replica declines", func(time.Duration) message.LogPage { return old }, 1, nil},
 		{"an earlier release", func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 5} }, 1, nil},
 	} {
-		cut, err := backUpSinglePartition(t, ring.Map{Owners: [][]ring.NodeID{{1}}}, kv.Result{Code: kv.OK}, c.page)
+		cut, err := backUpSinglePartition(t, ring.Map{Owners: [][]ring.NodeID{{1}}}, store.Result{Code: store.OK}, c.page)
 		if !errors.Is(err, c.want) {
 			t.Errorf("%s: got %v, want %v", c.name, err, c.want)
 		} else if err == nil && (cut.Stamp != 60 || len(cut.Partitions[0].Snapshot) != 1 || len(cut.Partitions[0].Log) != c.logPages) {
@@ -51,9 +51,9 @@ func TestASinglePartitionIsCopiedFromANewSnapshot(t *testing.T) {
 
 func TestAChangeThatOnlyTheLayoutShowsNeedsACommonCut(t *testing.T) {
 	layout := ring.Layout{Number: 5, Epoch: 2, Count: 1, Next: 3, Until: "m"}
-	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: kv.LayoutLevel, Layout: layout}
+	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: store.LayoutLevel, Layout: layout}
 	page := func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 6, SnapshotStamp: 60} }
-	cut, err := backUpSinglePartition(t, m, kv.Result{Code: kv.OK, Version: 3, Next: layout.AppendTo(nil)}, page)
+	cut, err := backUpSinglePartition(t, m, store.Result{Code: store.OK, Version: 3, Next: layout.AppendTo(nil)}, page)
 	if err != nil || len(cut.Partitions) != 3 {
 		t.Errorf("copied %d of 3 partitions: %v", len(cut.Partitions), err)
 	}
@@ -61,18 +61,18 @@ func TestAChangeThatOnlyTheLayoutShowsNeedsACommonCut(t *testing.T) {
 
 // The map shows a cluster that has gone from three partitions down to one.
 func TestSpareGroupsAreCopiedOnlyForACommonCut(t *testing.T) {
-	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: kv.LayoutLevel, Layout: ring.Layout{Number: 4, Epoch: 1, Count: 1}}
+	m := ring.Map{Owners: [][]ring.NodeID{{1}, {1}, {1}}, Level: store.LayoutLevel, Layout: ring.Layout{Number: 4, Epoch: 1, Count: 1}}
 	same, next := m.Layout.AppendTo(nil), ring.Layout{Number: 5, Epoch: 2, Count: 3}.AppendTo(nil)
 	for _, c := range []struct {
 		name      string
 		snapshot  raft.Index
-		placement kv.Result
+		placement store.Result
 		groups    int
 	}{
-		{"nothing moves", 6, kv.Result{Code: kv.OK, Version: 3, Next: same}, 1},
-		{"the replica declines", 5, kv.Result{Code: kv.OK, Version: 3, Next: same}, 3},
-		{"keys have moved", 6, kv.Result{Code: kv.OK, Version: 3, Next: next}, 3},
-		{"a move is pending", 6, kv.Result{Code: kv.OK, Version: 3, Next: same, Values: [][]byte{next}}, 3},
+		{"nothing moves", 6, store.Result{Code: store.OK, Version: 3, Next: same}, 1},
+		{"the replica declines", 5, store.Result{Code: store.OK, Version: 3, Next: same}, 3},
+		{"keys have moved", 6, store.Result{Code: store.OK, Version: 3, Next: next}, 3},
+		{"a move is pending", 6, store.Result{Code: store.OK, Version: 3, Next: same, Values: [][]byte{next}}, 3},
 	} {
 		page := func(time.Duration) message.LogPage {
 			return message.LogPage{SnapshotIndex: c.snapshot, SnapshotStamp: 60}
@@ -84,8 +84,8 @@ func TestSpareGroupsAreCopiedOnlyForACommonCut(t *testing.T) {
 }
 
 func TestAMapWithAnOldFeatureLevelDoesNotHideMovedKeys(t *testing.T) {
-	m := ring.Map{Owners: [][]ring.NodeID{{1}}, Level: kv.FirstLevel}
-	moved := kv.Result{Code: kv.OK, Version: 2, Next: ring.Layout{Number: 1, Epoch: 1, Count: 2}.AppendTo(nil)}
+	m := ring.Map{Owners: [][]ring.NodeID{{1}}, Level: store.FirstLevel}
+	moved := store.Result{Code: store.OK, Version: 2, Next: ring.Layout{Number: 1, Epoch: 1, Count: 2}.AppendTo(nil)}
 	page := func(time.Duration) message.LogPage { return message.LogPage{SnapshotIndex: 6, SnapshotStamp: 60} }
 	if cut, err := backUpSinglePartition(t, m, moved, page); !errors.Is(err, ErrStalled) {
 		t.Errorf("got %+v, %v; want the backup to wait for a newer map", cut, err)
@@ -94,7 +94,7 @@ func TestAMapWithAnOldFeatureLevelDoesNotHideMovedKeys(t *testing.T) {
 
 // backUpSinglePartition runs a backup whose map never changes. Partition 0 answers [placementQuery] with placement.
 func backUpSinglePartition(
-	t *testing.T, m ring.Map, placement kv.Result, page func(now time.Duration) message.LogPage,
+	t *testing.T, m ring.Map, placement store.Result, page func(now time.Duration) message.LogPage,
 ) (cut Cut, err error) {
 	ctx := &testContext{}
 	err = errors.New("the backup has not ended")
@@ -105,10 +105,10 @@ func backUpSinglePartition(
 			return wire.ClusterMap{Map: m}
 		case message.Request:
 			r := message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Stamp: 60, Observed: 1, Position: 6}
-			if query, _ := kv.DecodeCommand(q.Body); query.Assumes != 0 && placement.Next != nil {
-				r.Body = kv.Reply{Verdict: kv.Misplaced, Layout: new(placement.Layout())}.AppendTo(nil)
+			if query, _ := store.DecodeCommand(q.Body); query.Assumes != 0 && placement.Next != nil {
+				r.Body = store.Reply{Verdict: store.Misplaced, Layout: new(placement.Layout())}.AppendTo(nil)
 			} else if len(q.Body) > 0 {
-				r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{placement}}.AppendTo(nil)
+				r.Body = store.Reply{Verdict: store.Applied, Results: []store.Result{placement}}.AppendTo(nil)
 			}
 			if q.LogFrom == 0 {
 				return r
@@ -140,9 +140,9 @@ func backUpSinglePartition(
 }
 
 func TestOnlyAnIntactSnapshotWithoutALogIsStreamed(t *testing.T) {
-	s := kv.New()
-	put := kv.Op{Kind: kv.Put, Key: []byte("key"), Value: []byte("value")}
-	s.Apply(2, kv.Command{Session: kv.Session{ID: 1, Born: 1, Serial: 1}, Ops: []kv.Op{put}}.AppendTo(nil))
+	s := store.New()
+	put := store.Op{Kind: store.Put, Key: []byte("key"), Value: []byte("value")}
+	s.Apply(2, store.Command{Session: store.Session{ID: 1, Born: 1, Serial: 1}, Ops: []store.Op{put}}.AppendTo(nil))
 	intact, _ := s.Snapshot().Next(1 << 20)
 	damaged := bytes.Replace(intact, []byte("value"), []byte("vague"), 1)
 	whole := []Extent{{0, len(intact)}}
@@ -154,18 +154,18 @@ func TestOnlyAnIntactSnapshotWithoutALogIsStreamed(t *testing.T) {
 		want   error
 	}{
 		{"a snapshot", intact, []Copy{{Snapshot: whole}}, 1, nil},
-		{"a damaged snapshot", damaged, []Copy{{Snapshot: whole}}, 0, kv.ErrState},
+		{"a damaged snapshot", damaged, []Copy{{Snapshot: whole}}, 0, store.ErrState},
 		{"a log", intact, []Copy{{Snapshot: whole, Log: whole}}, 0, nil},
 		{"two partitions", intact, []Copy{{Snapshot: whole}, {Snapshot: whole}}, 0, nil},
 	} {
 		keys := 0
-		count := func(_ int, items iter.Seq[*kv.Item]) error {
+		count := func(_ int, items iter.Seq[*store.Item]) error {
 			for range items {
 				keys++
 			}
 			return nil
 		}
-		streamed, err := Cut{Partitions: c.copies}.Stream(bytes.NewReader(c.spool), func(int) *kv.Store { return kv.New() }, count)
+		streamed, err := Cut{Partitions: c.copies}.Stream(bytes.NewReader(c.spool), func(int) *store.Store { return store.New() }, count)
 		if !errors.Is(err, c.want) || keys != c.keys || streamed != (keys > 0) {
 			t.Errorf("%s: got %d keys, streamed=%t, %v; want %d keys, %v", c.name, keys, streamed, err, c.keys, c.want)
 		}

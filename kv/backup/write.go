@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // DefaultStallTimeout outlasts elections and restarts.
@@ -64,7 +64,7 @@ type Result struct {
 }
 
 // takeSettings takes the settings from the store of partition 0.
-func (r *Result) takeSettings(s *kv.Store) {
+func (r *Result) takeSettings(s *store.Store) {
 	r.Eviction, r.Notifications = s.ReportedEviction(), s.Notifications()
 	r.Redelivery = s.ReportedRedelivery()
 }
@@ -101,7 +101,7 @@ func (c Cut) WriteFile(ctx context.Context, at time.Time, spool io.ReaderAt, out
 	if o.Progress == nil {
 		o.Progress = func(Progress) {}
 	}
-	newStore := func(int) *kv.Store { return kv.New() }
+	newStore := func(int) *store.Store { return store.New() }
 	result, header, err := writeCut(ctx, c, at, spool, newStore, &steadyWriter{file: out}, o)
 	if err != nil {
 		return Result{}, err
@@ -114,7 +114,7 @@ func (c Cut) WriteFile(ctx context.Context, at time.Time, spool io.ReaderAt, out
 
 // RDB returns the file that [Write] would make of the cut, for a backup that began at the given time. It is meant for
 // simulated clusters, whose data is small. The other arguments are as for [Cut.Replay].
-func (c Cut) RDB(began time.Time, spool io.ReaderAt, empty func(partition int) *kv.Store) ([]byte, error) {
+func (c Cut) RDB(began time.Time, spool io.ReaderAt, empty func(partition int) *store.Store) ([]byte, error) {
 	var file bytes.Buffer
 	_, header, err := writeCut(context.Background(), c, began, spool, empty, &file, Options{Progress: func(Progress) {}})
 	if err != nil {
@@ -152,20 +152,20 @@ const (
 
 // writeCut converts a cut to the RDB format. The caller must overwrite the start of the output with the header.
 func writeCut(
-	ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, newStore func(int) *kv.Store, out io.Writer, o Options,
+	ctx context.Context, cut Cut, began time.Time, spool io.ReaderAt, newStore func(int) *store.Store, out io.Writer, o Options,
 ) (result Result, header []byte, err error) {
 	result = Result{Time: began, Partitions: len(cut.Partitions)}
 	file := &countingWriter{to: out}
 	w := rdb.NewWriter(file)
 	w.Aux("ctime", strconv.FormatInt(result.Time.Unix(), 10))
 	wasLarge := false
-	empty := func(partition int) *kv.Store {
+	empty := func(partition int) *store.Store {
 		if wasLarge {
 			runtime.GC()
 		}
 		return newStore(partition)
 	}
-	write := func(partition int, s *kv.Store, items iter.Seq[*kv.Item]) error {
+	write := func(partition int, s *store.Store, items iter.Seq[*store.Item]) error {
 		if partition == 0 {
 			result.takeSettings(s)
 		}
@@ -200,14 +200,14 @@ func writeCut(
 	spool = cancelableReader{ctx, spool}
 	streamed := false
 	err = panics.Catch(func() (err error) {
-		streamed, err = cut.streamKeys(spool, empty, func(rest *kv.Store, items iter.Seq[*kv.Item]) error { return write(0, rest, items) })
+		streamed, err = cut.streamKeys(spool, empty, func(rest *store.Store, items iter.Seq[*store.Item]) error { return write(0, rest, items) })
 		return err
 	})
 	if err == nil && !streamed && o.BeforeReplay != nil {
 		err = o.BeforeReplay()
 	}
 	if err == nil && !streamed {
-		err = cut.Replay(spool, empty, func(partition int, s *kv.Store) error {
+		err = cut.Replay(spool, empty, func(partition int, s *store.Store) error {
 			wasLarge = s.MemoryBytes() > collectBytes
 			return write(partition, s, s.Items())
 		})

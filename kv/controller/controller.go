@@ -16,10 +16,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/balance"
 	"github.com/understudy-kv/understudy/kv/internal/related"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -136,7 +136,7 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 	switch m := m.(type) {
 	case actors.Started:
 		c.idOffset, c.decidedAt, c.handoverSince = ctx.Rand(), ctx.Now(), ctx.Now()
-		c.startedAt, c.newCluster = ctx.Now(), c.m.Level == kv.FirstLevel
+		c.startedAt, c.newCluster = ctx.Now(), c.m.Level == store.FirstLevel
 		c.adopt(ctx, c.m)
 		c.ask(ctx)
 	case ring.Map:

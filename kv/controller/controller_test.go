@@ -10,8 +10,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/actorstest"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -145,12 +145,12 @@ func (w *model) status(id actors.NodeID, q wire.StatusRequest) wire.NodeStatus {
 	if id == 1 {
 		w.rounds++
 	}
-	s := wire.NodeStatus{ID: id, Request: q.ID, Recovered: true, Epoch: w.m.Epoch, Level: kv.Level, DiskLevel: w.m.Level}
+	s := wire.NodeStatus{ID: id, Request: q.ID, Recovered: true, Epoch: w.m.Epoch, Level: store.Level, DiskLevel: w.m.Level}
 	for _, other := range w.m.Members {
 		s.Hearings = append(s.Hearings, wire.Hearing{Node: actors.NodeID(other.ID)})
 	}
 	for p := range w.m.Groups() {
-		replica := message.Status{Group: wire.Group(p), Raft: *w.groups[p], Summary: message.Summary{Level: kv.Level}}
+		replica := message.Status{Group: wire.Group(p), Raft: *w.groups[p], Summary: message.Summary{Level: store.Level}}
 		if replica.Raft.Leader == raft.ID(id) {
 			replica.Raft.Role = raft.Leader
 		}
@@ -353,9 +353,9 @@ func TestNoMoveBeginsToNodeThatIsForgotten(t *testing.T) {
 // If they never do, it slows down.
 func TestRoundsOfNewCluster(t *testing.T) {
 	w := newModel(t, "", "", "")
-	w.m.Level = kv.FirstLevel
+	w.m.Level = store.FirstLevel
 	w.alter = func(s *wire.NodeStatus) {
-		s.DiskLevel = kv.FirstLevel
+		s.DiskLevel = store.FirstLevel
 		for i := range s.Replicas {
 			s.Replicas[i].Summary.Level = 0
 		}
@@ -386,7 +386,7 @@ func TestAddedGroupGetsTheLevelOfTheOthersWithoutAllMembers(t *testing.T) {
 	w.controller = New(Default(), w.m)
 	w.deliver(actors.Started{})
 	w.run(time.Second)
-	if want := kv.RaisePartition(kv.Level, added, added); len(w.raises) == 0 || !bytes.Equal(w.raises[0], want) {
+	if want := store.RaisePartition(store.Level, added, added); len(w.raises) == 0 || !bytes.Equal(w.raises[0], want) {
 		t.Errorf("the group got the commands %x, want %x", w.raises, want)
 	}
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -105,7 +105,7 @@ func (r *round) checkDisk(n *node, standard diskStandard) (p int, slow bool) {
 // measurements too.
 func (r *round) probeDisks(p int) {
 	if leader := r.group(p).leader; leader != 0 {
-		r.send(leader, p, message.Request{Body: kv.RaiseCommand(kv.FirstLevel)})
+		r.send(leader, p, message.Request{Body: store.RaiseCommand(store.FirstLevel)})
 	}
 }
 

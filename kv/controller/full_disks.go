@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -63,7 +63,7 @@ func (r *round) observeSpace() {
 // isLeftBehind returns the LeftBehind mark that the map should have for n.
 func (r *round) isLeftBehind(n *node) bool {
 	switch {
-	case r.m.Level < kv.FidelityLevel || !n.status.Recovered:
+	case r.m.Level < store.FidelityLevel || !n.status.Recovered:
 		return n.LeftBehind
 	case n.LeftBehind:
 		return !r.hasRecovered(n) && !r.fillsWithOthers(n, wire.DiskFull)
@@ -78,7 +78,7 @@ func (r *round) isFullAlone(n *node) bool {
 
 // awaitsMark reports whether any member is about to be left behind.
 func (r *round) awaitsMark() bool {
-	return r.m.Level >= kv.FidelityLevel && slices.ContainsFunc(r.m.Members, func(member ring.Member) bool {
+	return r.m.Level >= store.FidelityLevel && slices.ContainsFunc(r.m.Members, func(member ring.Member) bool {
 		n := r.nodes[member.ID]
 		return !n.LeftBehind && n.status.Recovered && r.isFullAlone(n)
 	})

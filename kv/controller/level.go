@@ -3,7 +3,7 @@ package controller
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -14,7 +14,7 @@ import (
 // binary. A new cluster does not wait for members that have never started, because the others refuse them if they
 // arrive with an older binary. If a member holds the level, the first step is left to the operator.
 func (r *round) raiseLevel() {
-	known, onDisk := uint64(kv.Level), r.m.Level
+	known, onDisk := uint64(store.Level), r.m.Level
 	knownIfNew, onDiskIfNew, isHeld := known, onDisk, false
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
@@ -24,14 +24,14 @@ func (r *round) raiseLevel() {
 			knownIfNew, onDiskIfNew = min(knownIfNew, n.status.Level), min(onDiskIfNew, n.status.DiskLevel)
 		}
 	}
-	if r.m.Level == kv.FirstLevel {
+	if r.m.Level == store.FirstLevel {
 		known = knownIfNew
 	} else if isHeld {
 		known = min(known, r.m.Level)
 	}
 	if known > r.m.Level {
 		r.steps.Level = known
-		r.steps.MatchDirectory = r.m.Level == kv.FirstLevel && known >= kv.FidelityLevel
+		r.steps.MatchDirectory = r.m.Level == store.FirstLevel && known >= store.FidelityLevel
 		if r.steps.MatchDirectory && r.isNew() {
 			r.steps.Balance = &ring.Balance{Mode: ring.BalanceOn}
 		}
@@ -40,16 +40,16 @@ func (r *round) raiseLevel() {
 	added := r.addedLevel()
 	for p := range r.m.Owners {
 		g := r.group(p)
-		level := max(g.status.Summary.Level, kv.FirstLevel)
-		switch first := level == kv.FirstLevel; {
+		level := max(g.status.Summary.Level, store.FirstLevel)
+		switch first := level == store.FirstLevel; {
 		case level >= r.m.Level:
 		case g.leader == 0:
 			r.watch()
 		case level < added && p >= r.m.InitialPartitions() && onDisk < r.m.Level:
-			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(added, p, r.m.InitialPartitions())})
+			r.send(g.leader, p, message.Request{Body: store.RaisePartition(added, p, r.m.InitialPartitions())})
 			r.hurry()
 		case onDisk == r.m.Level || (first && onDiskIfNew == r.m.Level):
-			r.send(g.leader, p, message.Request{Body: kv.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
+			r.send(g.leader, p, message.Request{Body: store.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
 			r.watch()
 			if p >= r.m.InitialPartitions() {
 				r.hurry()
@@ -71,10 +71,10 @@ func (r *round) isNew() bool {
 }
 
 // addedLevel returns the feature level that an added group needs, and to which it may be raised even while a member is
-// silent. That is safe because only a node that has stored a map of [kv.LayoutLevel] starts such a group, and a level
+// silent. That is safe because only a node that has stored a map of [store.LayoutLevel] starts such a group, and a level
 // that any partition has reached is already recorded on all disks.
 func (r *round) addedLevel() uint64 {
-	level := uint64(kv.LayoutLevel)
+	level := uint64(store.LayoutLevel)
 	for p := range r.m.Owners {
 		level = max(level, r.group(p).status.Summary.Level)
 	}

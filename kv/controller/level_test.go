@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -24,19 +24,19 @@ func heldModel(t *testing.T, level uint64) *model {
 }
 
 func TestOneMemberHoldsTheLevelUntilTheOperatorRaisesIt(t *testing.T) {
-	w := heldModel(t, kv.Level-1)
-	if w.m.Level != kv.Level-1 || len(w.raises) > 0 {
+	w := heldModel(t, store.Level-1)
+	if w.m.Level != store.Level-1 || len(w.raises) > 0 {
 		t.Fatalf("the map is at level %d, and the partition got %d commands", w.m.Level, len(w.raises))
 	}
-	w.command(directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: w.m.Epoch, Level: kv.Level}})
+	w.command(directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: w.m.Epoch, Level: store.Level}})
 	w.run(time.Minute)
-	if want := kv.RaisePartition(kv.Level, 0, 1); len(w.raises) == 0 || !bytes.Equal(w.raises[0], want) {
+	if want := store.RaisePartition(store.Level, 0, 1); len(w.raises) == 0 || !bytes.Equal(w.raises[0], want) {
 		t.Errorf("the partition got the commands %x, want %x", w.raises, want)
 	}
 }
 
 func TestNewClusterIsNotHeld(t *testing.T) {
-	if w := heldModel(t, kv.FirstLevel); w.m.Level != kv.Level {
+	if w := heldModel(t, store.FirstLevel); w.m.Level != store.Level {
 		t.Errorf("the map is at level %d", w.m.Level)
 	}
 }

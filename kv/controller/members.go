@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -230,6 +230,8 @@ const safeVoters = 3
 // voters it could not survive a failure even after the dead node has returned. However, in releases below feature level
 // 4 a damaged replica waits for every member, so dead voters must be removed first while any node runs such a release.
 func (r *round) dropsFirst(voters, dead []ring.NodeID) bool {
-	older := func(m ring.Member) bool { return r.nodes[m.ID].answers() && r.nodes[m.ID].status.Level < kv.LargeLevel }
+	older := func(m ring.Member) bool {
+		return r.nodes[m.ID].answers() && r.nodes[m.ID].status.Level < store.LargeLevel
+	}
 	return len(dead) > 0 && (len(voters)-len(dead) >= safeVoters || slices.ContainsFunc(r.m.Members, older))
 }

@@ -3,8 +3,8 @@ package importer
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A command is a write from the replication stream.
@@ -13,9 +13,9 @@ type command struct {
 	args [][]byte // the name is in lower case
 	// keys are the keys that the command reads or writes. They are nil for a command that Understudy does not know.
 	keys []dbKey
-	ops  []kv.Op
+	ops  []store.Op
 	// results holds the result of each operation, once the cluster has run them.
-	results []kv.Result
+	results []store.Result
 	// failed says that the cluster cannot run the command, or has answered it with an error.
 	failed bool
 	// keepsFieldTTLs marks an HSET that replaces an HSETEX KEEPTTL. The two have the same effect only if no field has a
@@ -44,8 +44,8 @@ func (c *command) overwrites() bool {
 
 // isFailure reports whether a result shows that c has not had the effect that it had at the source. COPY and MOVE answer
 // zero, not an error, for a key that was left out.
-func (c *command) isFailure(r kv.Result) bool {
-	return r.Code != kv.OK || (c.is("copy", "move") && string(r.Value) == ":0\r\n")
+func (c *command) isFailure(r store.Result) bool {
+	return r.Code != store.OK || (c.is("copy", "move") && string(r.Value) == ":0\r\n")
 }
 
 func (c *command) hasOption(from int, option string) bool {
@@ -215,8 +215,8 @@ func translate(db int, args [][]byte) command {
 			c.keys[1].db = database(args[4+i])
 		}
 	}
-	var t kv.Translation
-	c.failed = db >= kv.Databases || t.Translate(row, args, false) != ""
+	var t store.Translation
+	c.failed = db >= store.Databases || t.Translate(row, args, false) != ""
 	for i := range t.Ops {
 		t.Ops[i].DB = uint8(db)
 		c.failed = c.failed || t.Ops[i].Validate() != nil
@@ -236,14 +236,14 @@ func database(arg []byte) int {
 func (c *command) translateKeyless() {
 	switch {
 	case c.is("flushall"):
-		c.ops = []kv.Op{{Kind: kv.Clear}}
-	case c.is("flushdb") && c.db < kv.Databases:
-		c.ops = []kv.Op{{Kind: kv.Clear, DB: uint8(c.db), OnlyDB: true}}
+		c.ops = []store.Op{{Kind: store.Clear}}
+	case c.is("flushdb") && c.db < store.Databases:
+		c.ops = []store.Op{{Kind: store.Clear, DB: uint8(c.db), OnlyDB: true}}
 	case c.is("swapdb") && len(c.args) == 3:
 		a, b := database(c.args[1]), database(c.args[2])
-		if max(a, b) < kv.Databases {
-			c.ops = []kv.Op{{Kind: kv.Swap, DB: uint8(a), OtherDB: uint8(b)}}
+		if max(a, b) < store.Databases {
+			c.ops = []store.Op{{Kind: store.Swap, DB: uint8(a), OtherDB: uint8(b)}}
 		}
-		c.failed = c.ops == nil && min(a, b) < kv.Databases
+		c.failed = c.ops == nil && min(a, b) < store.Databases
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // clockMargin is how far the clocks of the source, the import and the cluster may differ, in milliseconds.
@@ -22,7 +22,7 @@ const clockMargin = 500
 // needless copy.
 type deadlineTable struct {
 	seed maphash.Seed
-	dbs  [kv.Databases]deadlines
+	dbs  [store.Databases]deadlines
 	// settled is a time up to which all commands of the source have been applied.
 	settled int64
 	swept   int // the number of entries after the last sweep
@@ -49,7 +49,7 @@ func (t *deadlineTable) clear(db int) { t.dbs[db] = deadlines{map[uint64]int64{}
 
 // get returns the deadline of a key, and the span of the deadlines of its fields. Zero means none.
 func (t *deadlineTable) get(k dbKey) (int64, span) {
-	if k.db >= kv.Databases {
+	if k.db >= store.Databases {
 		return 0, span{}
 	}
 	h := maphash.String(t.seed, k.name)
@@ -57,7 +57,7 @@ func (t *deadlineTable) get(k dbKey) (int64, span) {
 }
 
 func (t *deadlineTable) set(k dbKey, deadline int64, fields span) {
-	if k.db >= kv.Databases {
+	if k.db >= store.Databases {
 		return
 	}
 	d, h := t.dbs[k.db], maphash.String(t.seed, k.name)
@@ -108,7 +108,7 @@ func (t *deadlineTable) isExpiry(c *command, now int64) bool {
 	}
 	k := c.keys[0]
 	if c.failed { // the cluster cannot hold such a key, so its deletion does not count as a write
-		return k.db >= kv.Databases || len(k.name) > level.ShortKeyBytes
+		return k.db >= store.Databases || len(k.name) > level.ShortKeyBytes
 	}
 	if !c.is("hdel") {
 		deadline, _ := t.get(c.keys[0])
@@ -135,7 +135,7 @@ func (t *deadlineTable) update(c *command, now int64) {
 		t.updateDatabases(c.ops)
 	case c.ops == nil:
 	case c.is("set"):
-		if op := &c.ops[0]; op.Kind == kv.PutExpiring && op.TTL > 0 {
+		if op := &c.ops[0]; op.Kind == store.PutExpiring && op.TTL > 0 {
 			t.set(c.keys[0], now+op.TTL, span{})
 		} else if !op.KeepTTL {
 			t.set(c.keys[0], op.ExpiresAt, span{})
@@ -165,9 +165,9 @@ func (t *deadlineTable) update(c *command, now int64) {
 	}
 }
 
-func (t *deadlineTable) updateDatabases(ops []kv.Op) {
+func (t *deadlineTable) updateDatabases(ops []store.Op) {
 	for _, op := range ops {
-		if op.Kind == kv.Swap {
+		if op.Kind == store.Swap {
 			t.dbs[op.DB], t.dbs[op.OtherDB] = t.dbs[op.OtherDB], t.dbs[op.DB]
 			continue
 		}

@@ -14,9 +14,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -329,7 +329,7 @@ func (u unit) partition(layout *ring.Layout) (p int, some bool) {
 func (f *follower) transact(groups map[int][]unit) error {
 	var calls []*router.Call
 	for p, units := range groups {
-		ops := []kv.Op{{Kind: kv.Begin}}
+		ops := []store.Op{{Kind: store.Begin}}
 		for c := range commandsOf(units) {
 			ops = append(ops, c.ops...)
 		}
@@ -338,7 +338,7 @@ func (f *follower) transact(groups map[int][]unit) error {
 		}
 		ops[0].Key = ops[1].Key
 		call := &router.Call{Ops: ops, Partition: p}
-		if command := (kv.Command{Ops: ops, Large: true, Session: kv.Session{ID: 1, Serial: 1}}); command.Validate() == nil {
+		if command := (store.Command{Ops: ops, Large: true, Session: store.Session{ID: 1, Serial: 1}}); command.Validate() == nil {
 			calls = append(calls, call)
 		} else if err := f.halve(p, units); err != nil {
 			return err
@@ -353,7 +353,7 @@ func (f *follower) transact(groups map[int][]unit) error {
 				return err
 			}
 		}
-		if call.Results[0].Code != kv.OK {
+		if call.Results[0].Code != store.OK {
 			if err := f.halve(call.Partition, groups[call.Partition]); err != nil {
 				return err
 			}
@@ -408,9 +408,9 @@ func (f *follower) applyAroundFlush(before []unit, u unit, after []unit) error {
 	for _, op := range u.commands[i].ops {
 		var err error
 		switch {
-		case op.Kind == kv.Clear && op.OnlyDB:
+		case op.Kind == store.Clear && op.OnlyDB:
 			err = f.deleteSelected(f.shard.slots, []int{int(op.DB)})
-		case op.Kind == kv.Clear:
+		case op.Kind == store.Clear:
 			err = f.deleteSelected(f.shard.slots, allDatabases())
 		case f.shard.slots != nil:
 			err = errors.New("one master of the cluster has swapped two databases, which cannot be repeated for its keys alone")

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -215,10 +215,10 @@ func (im *Importer) prepare(ctx context.Context) error {
 func (im *Importer) awaitLevel(ctx context.Context) error {
 	cluster := im.options.Cluster
 	level := cluster.Map().Level
-	for end := time.Now().Add(min(levelTimeout, im.options.Timeout)); level < kv.MigrationLevel; {
+	for end := time.Now().Add(min(levelTimeout, im.options.Timeout)); level < store.MigrationLevel; {
 		if time.Now().After(end) {
 			return fmt.Errorf("an import needs feature level %d, but the cluster is at level %d; upgrade and start all nodes, "+
-				"and end a trial with 'understudy upgrade --finish'", kv.MigrationLevel, level)
+				"and end a trial with 'understudy upgrade --finish'", store.MigrationLevel, level)
 		}
 		if !sleep(ctx, 50*time.Millisecond) {
 			return ErrInterrupted
@@ -229,14 +229,14 @@ func (im *Importer) awaitLevel(ctx context.Context) error {
 		}
 		cancel()
 	}
-	im.tally.onlyShortKeys = level < kv.LimitsLevel
+	im.tally.onlyShortKeys = level < store.LimitsLevel
 	return nil
 }
 
 // onEachPartition returns calls that together cover all keys. If the partition count can change, that is a single call.
-func (im *Importer) onEachPartition(ops ...kv.Op) []*router.Call {
+func (im *Importer) onEachPartition(ops ...store.Op) []*router.Call {
 	m := im.options.Cluster.Map()
-	if m.Level >= kv.LayoutLevel {
+	if m.Level >= store.LayoutLevel {
 		return []*router.Call{{Ops: ops, Partition: router.Everywhere}}
 	}
 	calls := make([]*router.Call, m.Partitions())

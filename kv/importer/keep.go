@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A keeper writes the keys that the cluster lacks, for [Options.KeepExisting]. Each key is tested and created by one
@@ -55,28 +55,28 @@ func (k *keeper) writeKey(it *rdb.Item) error {
 }
 
 // creation returns the operation that creates a key with its deadline, unless the key exists.
-func creation(it *rdb.Item) kv.Op {
-	op := kv.Op{DB: uint8(it.DB), Key: bytes.Clone(it.Key)}
+func creation(it *rdb.Item) store.Op {
+	op := store.Op{DB: uint8(it.DB), Key: bytes.Clone(it.Key)}
 	if it.Value.Collection != nil {
-		op.Kind = kv.Do
+		op.Kind = store.Do
 		op.Args = [][]byte{[]byte("restore"), op.Key, decimal(it.ExpiresAt), rdb.Payload(it.Value), []byte("absttl")}
 		return op
 	}
-	op.Kind, op.If, op.Value = kv.Put, kv.IfAbsent, bytes.Clone(it.Value.Chunks[0])
+	op.Kind, op.If, op.Value = store.Put, store.IfAbsent, bytes.Clone(it.Value.Chunks[0])
 	if it.ExpiresAt != 0 {
-		op.Kind, op.ExpiresAt = kv.PutExpiring, it.ExpiresAt
+		op.Kind, op.ExpiresAt = store.PutExpiring, it.ExpiresAt
 	}
 	return op
 }
 
 // outcomeOf interprets the result of a creation, or the result that has ended a transaction.
-func outcomeOf(op *kv.Op, r kv.Result) (outcome, error) {
+func outcomeOf(op *store.Op, r store.Result) (outcome, error) {
 	switch {
-	case r.Code == kv.OK:
+	case r.Code == store.OK:
 		return restored, nil
-	case r.Code == kv.Mismatch, r.Code == kv.Failed && bytes.HasPrefix(r.Value, []byte("-BUSYKEY ")):
+	case r.Code == store.Mismatch, r.Code == store.Failed && bytes.HasPrefix(r.Value, []byte("-BUSYKEY ")):
 		return kept, nil
-	case r.Code == kv.TooLarge, r.Code == kv.Aborted:
+	case r.Code == store.TooLarge, r.Code == store.Aborted:
 		return tooLarge, nil
 	}
 	return 0, explainResult(op, r)
@@ -85,7 +85,7 @@ func outcomeOf(op *kv.Op, r kv.Result) (outcome, error) {
 // settleBatch records the outcomes of a batch. Its keys share the limits of one command, so a key that is refused for
 // its size is sent again in a smaller batch, until it is alone.
 func (k *keeper) settleBatch(b *batch) (failure error) {
-	var again []kv.Op
+	var again []store.Op
 	for i := range b.Ops {
 		op := &b.Ops[i]
 		switch o, err := outcomeOf(op, b.Results[i]); {
@@ -108,22 +108,22 @@ func (k *keeper) settleBatch(b *batch) (failure error) {
 func (k *keeper) writeLarge(it *rdb.Item) (outcome, error) {
 	db, key := uint8(it.DB), bytes.Clone(it.Key)
 	// This saves the upload of an existing key, and a needless report if that key is too large.
-	results, err := k.run([]kv.Op{{Kind: kv.Exists, DB: db, Key: key}})
+	results, err := k.run([]store.Op{{Kind: store.Exists, DB: db, Key: key}})
 	if err != nil {
 		return 0, explainCall(err)
 	}
 	if results[0].Number > 0 {
 		return kept, nil
 	}
-	if it.Longest <= kv.MaxLargeValueBytes {
-		if o, err := k.attempt([]kv.Op{creation(it)}); o != tooLarge {
+	if it.Longest <= store.MaxLargeValueBytes {
+		if o, err := k.attempt([]store.Op{creation(it)}); o != tooLarge {
 			return o, err
 		}
 	}
 	var t transaction
 	pieces := keyWriter{&t, db, key}
-	pieces.next(kv.Op{Kind: kv.Begin})
-	pieces.next(kv.Op{Kind: kv.Require}) // the version zero means absent
+	pieces.next(store.Op{Kind: store.Begin})
+	pieces.next(store.Op{Kind: store.Require}) // the version zero means absent
 	pieces.writeInPieces(it)
 	if t.isTooLarge() {
 		return tooLarge, nil
@@ -132,7 +132,7 @@ func (k *keeper) writeLarge(it *rdb.Item) (outcome, error) {
 }
 
 // attempt runs one command that creates a large key.
-func (k *keeper) attempt(ops []kv.Op) (outcome, error) {
+func (k *keeper) attempt(ops []store.Op) (outcome, error) {
 	slow := time.AfterFunc(k.im.options.Timeout, func() {
 		k.im.notify("Still writing the large key %s. If earlier imports were killed, their unfinished writes can delay it for "+
 			"ten minutes.", quote(ops[0].Key))
@@ -144,18 +144,18 @@ func (k *keeper) attempt(ops []kv.Op) (outcome, error) {
 	} else if err != nil {
 		return 0, explainCall(err)
 	}
-	cause := slices.IndexFunc(results, func(r kv.Result) bool { return r.Code != kv.OK && r.Code != kv.Aborted })
+	cause := slices.IndexFunc(results, func(r store.Result) bool { return r.Code != store.OK && r.Code != store.Aborted })
 	if cause < 0 {
 		return outcomeOf(&ops[0], results[0])
 	}
-	if ops[0].Kind == kv.Begin && results[0].Code == kv.OK { // as in Redis, a command's own error undoes nothing
+	if ops[0].Kind == store.Begin && results[0].Code == store.OK { // as in Redis, a command's own error undoes nothing
 		return 0, fmt.Errorf("%w; that key is incomplete, so delete it", explainResult(&ops[cause], results[cause]))
 	}
 	return outcomeOf(&ops[cause], results[cause])
 }
 
 // run submits a call and waits for it. The call has the timeout of the client, which restarts while an upload advances.
-func (k *keeper) run(ops []kv.Op) ([]kv.Result, error) {
+func (k *keeper) run(ops []store.Op) ([]store.Result, error) {
 	done := make(chan struct{})
 	call := &router.Call{Ops: ops, Done: func(*router.Call) { close(done) }}
 	k.writer.cluster.Submit([]*router.Call{call})
@@ -182,16 +182,16 @@ func (k *keeper) record(db uint8, key []byte, o outcome) {
 
 // A transaction collects operations, until they exceed what any cluster accepts in one command.
 type transaction struct {
-	ops   []kv.Op
+	ops   []store.Op
 	bytes int
 }
 
-func (t *transaction) queue(op kv.Op) {
+func (t *transaction) queue(op store.Op) {
 	if !t.isTooLarge() {
 		t.ops, t.bytes = append(t.ops, op), t.bytes+op.Bytes()
 	}
 }
 
 func (t *transaction) isTooLarge() bool {
-	return len(t.ops) > kv.MaxLargeOps || t.bytes > kv.MaxLargeCommandBytes
+	return len(t.ops) > store.MaxLargeOps || t.bytes > store.MaxLargeCommandBytes
 }

@@ -14,13 +14,13 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 const farDeadline = 4_000_000_000_000
@@ -111,7 +111,7 @@ func TestKeepExistingYieldsToAWriteAtTheLastMoment(t *testing.T) {
 		w.Key(0, "large:list", farDeadline, listOf(2000, 1000))
 	})
 	overtaken := hookedCluster{to.client, func(calls []*router.Call) {
-		if ops := calls[0].Ops; ops[0].Kind != kv.Exists {
+		if ops := calls[0].Ops; ops[0].Kind != store.Exists {
 			for _, op := range ops {
 				to.db(0).SetNX(t.Context(), string(op.Key), "new", 0)
 			}
@@ -164,10 +164,10 @@ func TestKeepExistingRestoresAStringBeyondTheValueLimit(t *testing.T) {
 	t.Parallel()
 	to := startTarget(t, server.LocalConfig{Partitions: 1})
 	data := makeRDB(t, func(w *rdb.Writer) {
-		w.Key(0, "long", farDeadline, text(strings.Repeat("x", kv.MaxLargeValueBytes)+"end"))
+		w.Key(0, "long", farDeadline, text(strings.Repeat("x", store.MaxLargeValueBytes)+"end"))
 	})
 	o := mustKeep(t, data, to.client)
-	got := to.do("GETRANGE long %d -1", kv.MaxLargeValueBytes-1) + " " + to.do("PEXPIRETIME long")
+	got := to.do("GETRANGE long %d -1", store.MaxLargeValueBytes-1) + " " + to.do("PEXPIRETIME long")
 	if o.Restored != 1 || got != fmt.Sprint("xend ", farDeadline) {
 		t.Errorf("got %+v and %q", o, got)
 	}
@@ -218,7 +218,7 @@ func TestKeepExistingRacesWithClientsAndAFailover(t *testing.T) {
 	submitted := 0
 	cluster := hookedCluster{to.client, func(calls []*router.Call) {
 		op := calls[0].Ops[0]
-		if op.Kind == kv.Exists {
+		if op.Kind == store.Exists {
 			return
 		}
 		key := string(op.Key)

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/libraryroom"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Each shard of a source has its own function libraries, and the cluster may have further ones. So the import never repeats a
@@ -41,7 +41,7 @@ func (t libraryTexts) apply(c *command) error {
 	case is("flush", 2):
 		clear(t)
 	case is("restore", 3):
-		texts, err := rdb.ReadFunctionsPayload(c.args[2], kv.MaxLongBytes)
+		texts, err := rdb.ReadFunctionsPayload(c.args[2], store.MaxLongBytes)
 		if c.hasOption(3, "flush") {
 			clear(t)
 		}
@@ -66,7 +66,7 @@ type libraryCopier struct {
 	count   int               // for [Report.Libraries]
 
 	// A check has no cluster, and loads the libraries into a store of its own.
-	trial      *kv.Store
+	trial      *store.Store
 	trialStamp uint64
 }
 
@@ -179,8 +179,8 @@ func (l *libraryCopier) copy(ctx context.Context, wanted libraryTexts, skipped m
 // level returns the feature level of the cluster. The client's map may be outdated.
 func (l *libraryCopier) level(ctx context.Context) (uint64, error) {
 	cluster := l.im.options.Cluster
-	if cluster == nil || cluster.Map().Level >= kv.FidelityLevel {
-		return kv.FidelityLevel, nil
+	if cluster == nil || cluster.Map().Level >= store.FidelityLevel {
+		return store.FidelityLevel, nil
 	}
 	asking, cancel := context.WithTimeout(ctx, l.im.options.Timeout)
 	defer cancel()
@@ -193,16 +193,16 @@ func (l *libraryCopier) level(ctx context.Context) (uint64, error) {
 
 // read returns the libraries of the cluster, or the reason why the import cannot load any library.
 func (l *libraryCopier) read(ctx context.Context) (_ libraryTexts, obstacle string, err error) {
-	if level, err := l.level(ctx); err != nil || level < kv.FidelityLevel {
-		return nil, fmt.Sprintf("functions need feature level %d, but the cluster is at level %d", kv.FidelityLevel, level), err
+	if level, err := l.level(ctx); err != nil || level < store.FidelityLevel {
+		return nil, fmt.Sprintf("functions need feature level %d, but the cluster is at level %d", store.FidelityLevel, level), err
 	}
-	result, err := l.run(kv.GetLibrariesOp(true), 0)
+	result, err := l.run(store.GetLibrariesOp(true), 0)
 	switch {
 	case errors.Is(err, router.ErrPermission):
 		return nil, "the import's client cannot load libraries, because it is logged in as a user", nil
 	case err != nil:
 		return nil, "", err
-	case result.Code != kv.OK:
+	case result.Code != store.OK:
 		return nil, "", fmt.Errorf("cannot read the cluster's function libraries: %s", result.ErrorText())
 	}
 	libraries, err := functions.Decode(result.EncodedLibraries(), &functions.Set{})
@@ -227,9 +227,9 @@ func (l *libraryCopier) load(ctx context.Context, text []byte) (reason string, e
 	}
 	result, err := l.change(change)
 	switch {
-	case err != nil || result.Code == kv.OK:
+	case err != nil || result.Code == store.OK:
 		return "", err
-	case result.Code == kv.Failed:
+	case result.Code == store.Failed:
 		reason = strings.TrimSpace(strings.TrimPrefix(string(result.Value), "-"))
 	default:
 		reason = result.ErrorText()
@@ -240,42 +240,42 @@ func (l *libraryCopier) load(ctx context.Context, text []byte) (reason string, e
 // delete deletes a library, unless a client has already deleted it.
 func (l *libraryCopier) delete(name string) error {
 	result, err := l.change(functions.Change{Action: functions.Delete, Argument: []byte(name)})
-	if err == nil && result.Code != kv.OK && result.Code != kv.Failed {
+	if err == nil && result.Code != store.OK && result.Code != store.Failed {
 		err = fmt.Errorf("cannot delete the function library %s: %s", quote([]byte(name)), result.ErrorText())
 	}
 	delete(l.copied, name)
 	return err
 }
 
-func (l *libraryCopier) change(c functions.Change) (kv.Result, error) {
+func (l *libraryCopier) change(c functions.Change) (store.Result, error) {
 	if l.im.options.Cluster != nil {
 		l.im.tally.update(func(r *Report) { r.Started = true })
 	}
-	return l.run(kv.ChangeLibrariesOp(c), router.Everywhere)
+	return l.run(store.ChangeLibrariesOp(c), router.Everywhere)
 }
 
 // run runs an operation in the cluster, or in the store of a check.
-func (l *libraryCopier) run(op kv.Op, partition int) (kv.Result, error) {
+func (l *libraryCopier) run(op store.Op, partition int) (store.Result, error) {
 	if l.im.options.Cluster == nil {
 		return l.try(op), nil
 	}
-	call := &router.Call{Ops: []kv.Op{op}, Partition: partition}
+	call := &router.Call{Ops: []store.Op{op}, Partition: partition}
 	if err := l.im.run(call); err != nil {
-		return kv.Result{}, err
+		return store.Result{}, err
 	}
 	return call.Results[0], lackOfSpace(call.Results[0])
 }
 
-func (l *libraryCopier) try(op kv.Op) kv.Result {
+func (l *libraryCopier) try(op store.Op) store.Result {
 	if l.trial == nil {
-		l.trial, l.trialStamp = kv.New(), 1
-		l.trial.Apply(l.trialStamp, kv.RaiseCommand(kv.Level))
+		l.trial, l.trialStamp = store.New(), 1
+		l.trial.Apply(l.trialStamp, store.RaiseCommand(store.Level))
 	}
 	l.trialStamp++
-	session := kv.Session{ID: 1, Born: 1, Serial: l.trialStamp - 1, Acked: l.trialStamp - 2}
-	command := kv.Command{Session: session, Ops: []kv.Op{op}, Large: true}
-	reply, err := kv.DecodeReply(l.trial.Apply(l.trialStamp, command.AppendTo(nil)))
-	if err != nil || reply.Verdict != kv.Applied {
+	session := store.Session{ID: 1, Born: 1, Serial: l.trialStamp - 1, Acked: l.trialStamp - 2}
+	command := store.Command{Session: session, Ops: []store.Op{op}, Large: true}
+	reply, err := store.DecodeReply(l.trial.Apply(l.trialStamp, command.AppendTo(nil)))
+	if err != nil || reply.Verdict != store.Applied {
 		panic(fmt.Sprintf("importer: the store of a check has refused a command: %v, %v", reply.Verdict, err))
 	}
 	return reply.Results[0]

@@ -10,10 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A loader counts the items of a file, snapshot or scan, writes their keys, and collects their function libraries.
@@ -145,7 +145,7 @@ func (l *loader) load(it *rdb.Item) error {
 
 // isTooLong reports whether the cluster refuses keys of a length.
 func (t *tally) isTooLong(keyBytes int) bool {
-	return keyBytes > kv.MaxKeyBytes || (t.onlyShortKeys && keyBytes > level.ShortKeyBytes)
+	return keyBytes > store.MaxKeyBytes || (t.onlyShortKeys && keyBytes > level.ShortKeyBytes)
 }
 
 // admit reports whether an item is a key that the cluster can hold, and notes whatever is left out.
@@ -156,15 +156,15 @@ func (t *tally) admit(it *rdb.Item) bool {
 		t.warn("Collections without elements were dropped, as Redis drops them.")
 		return false
 	case it.Kind == rdb.Skipped:
-	case it.DB >= kv.Databases:
+	case it.DB >= store.Databases:
 		what = highDatabase
-	case len(it.Key) > kv.MaxKeyBytes:
+	case len(it.Key) > store.MaxKeyBytes:
 		what = "key whose name exceeds 256 KiB"
 	case t.isTooLong(len(it.Key)):
-		what = fmt.Sprintf("key whose name exceeds 16 KiB, which needs feature level %d", kv.LimitsLevel)
-	case it.Type == collection.None && it.Longest > kv.MaxLongBytes:
+		what = fmt.Sprintf("key whose name exceeds 16 KiB, which needs feature level %d", store.LimitsLevel)
+	case it.Type == collection.None && it.Longest > store.MaxLongBytes:
 		what = "string that exceeds 512 MiB"
-	case it.Type != collection.None && it.Longest > kv.MaxLargeValueBytes:
+	case it.Type != collection.None && it.Longest > store.MaxLargeValueBytes:
 		what = "collection with an element that exceeds 64 MiB"
 	default:
 		if s, is := it.Value.Collection.(*collection.Stream); is {

@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
-func longKey(n int) string { return strings.Repeat("k", kv.MaxKeyBytes-1) + fmt.Sprint(n) }
+func longKey(n int) string { return strings.Repeat("k", store.MaxKeyBytes-1) + fmt.Sprint(n) }
 
 func TestLongKeysSurviveAnImportAndABackup(t *testing.T) {
 	t.Parallel()

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A key is stale if its value in the cluster may differ from the source's, because a command failed or the key expired
@@ -83,7 +83,7 @@ func (f *follower) record(c *command, now int64) {
 			return
 		}
 		for _, k := range c.keys {
-			if k.db < kv.Databases {
+			if k.db < store.Databases {
 				r.waiting[k] = struct{}{}
 			} else if !c.is("del", "unlink") {
 				f.tally.omit(highDatabase, k.db, []byte(k.name))
@@ -267,7 +267,7 @@ func (f *follower) writeCopies() error {
 			}
 		}
 		if !f.tally.isTooLong(len(c.name)) {
-			keyWriter{f.writer, uint8(c.db), []byte(c.name)}.next(kv.Op{Kind: kv.Delete})
+			keyWriter{f.writer, uint8(c.db), []byte(c.name)}.next(store.Op{Kind: store.Delete})
 		}
 	}
 	return f.writer.flush()

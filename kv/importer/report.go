@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A Report says what an import has found and done. It is also valid after a failure.
@@ -117,15 +117,15 @@ type tally struct {
 	// firstOmission, unless nil, is called for the first omitted item of each kind.
 	firstOmission func(what, name string)
 	mayEvict      func(db uint8, key string, hasTTL bool) bool
-	// onlyShortKeys is set before the import begins if the cluster is below [kv.LimitsLevel].
+	// onlyShortKeys is set before the import begins if the cluster is below [store.LimitsLevel].
 	onlyShortKeys bool
 }
 
 type counts struct {
 	Report
-	types     [kv.Databases][len(TypeNames)]int64
-	deadlines [kv.Databases]int64
-	bytes     [kv.Databases]int64
+	types     [store.Databases][len(TypeNames)]int64
+	deadlines [store.Databases]int64
+	bytes     [store.Databases]int64
 	omissions map[string]*Omission
 }
 

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -23,8 +23,8 @@ type Selection struct {
 // Validate returns an error if the cluster cannot have a selected database.
 func (s Selection) Validate() error {
 	for _, db := range s.Databases {
-		if db < 0 || db >= kv.Databases {
-			return fmt.Errorf("there is no database %d; the numbers are 0 to %d", db, kv.Databases-1)
+		if db < 0 || db >= store.Databases {
+			return fmt.Errorf("there is no database %d; the numbers are 0 to %d", db, store.Databases-1)
 		}
 	}
 	return nil
@@ -90,7 +90,7 @@ func (s Selection) narrowCommand(c *command) (keep bool, err error) {
 }
 
 func allDatabases() []int {
-	numbers := make([]int, kv.Databases)
+	numbers := make([]int, store.Databases)
 	for db := range numbers {
 		numbers[db] = db
 	}
@@ -100,12 +100,12 @@ func allDatabases() []int {
 // countSelected returns the number of selected keys in the cluster.
 func (im *Importer) countSelected() (keys int64, err error) {
 	selection := im.options.Selection
-	var sizes []kv.Op
+	var sizes []store.Op
 	for _, db := range allDatabases() {
 		switch {
 		case !selection.hasDatabase(db):
 		case len(selection.Patterns) == 0:
-			sizes = append(sizes, kv.Op{Kind: kv.Size, DB: uint8(db)})
+			sizes = append(sizes, store.Op{Kind: store.Size, DB: uint8(db)})
 		default:
 			if err := im.eachSelected(db, func([]byte) { keys++ }); err != nil {
 				return 0, err
@@ -137,11 +137,11 @@ func (im *Importer) deleteSelected(slots *slotSet, databases []int) error {
 		switch {
 		case !selection.hasDatabase(db):
 		case slots == nil && len(selection.Patterns) == 0:
-			err = im.run(im.onEachPartition(kv.Op{Kind: kv.Clear, DB: uint8(db), OnlyDB: true})...)
+			err = im.run(im.onEachPartition(store.Op{Kind: store.Clear, DB: uint8(db), OnlyDB: true})...)
 		default:
 			err = im.eachSelected(db, func(key []byte) {
 				if slots == nil || slots[ring.Slot(key)] {
-					keyWriter{w, uint8(db), key}.next(kv.Op{Kind: kv.Delete})
+					keyWriter{w, uint8(db), key}.next(store.Op{Kind: store.Delete})
 				}
 			})
 		}
@@ -155,7 +155,7 @@ func (im *Importer) deleteSelected(slots *slotSet, databases []int) error {
 
 // eachSelected visits the selected keys that a database of the cluster holds.
 func (im *Importer) eachSelected(db int, visit func(key []byte)) error {
-	for pages := im.onEachPartition(kv.Op{Kind: kv.Scan, DB: uint8(db)}); len(pages) > 0; {
+	for pages := im.onEachPartition(store.Op{Kind: store.Scan, DB: uint8(db)}); len(pages) > 0; {
 		if err := im.run(pages...); err != nil {
 			return err
 		}
@@ -167,7 +167,7 @@ func (im *Importer) eachSelected(db int, visit func(key []byte)) error {
 				}
 			}
 			if from := page.Results[0].Next; from != nil {
-				next = append(next, &router.Call{Ops: []kv.Op{{Kind: kv.Scan, DB: uint8(db), Key: from}}, Partition: page.Partition})
+				next = append(next, &router.Call{Ops: []store.Op{{Kind: store.Scan, DB: uint8(db), Key: from}}, Partition: page.Partition})
 			}
 		}
 		pages = next

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A value of up to wholeBytes is written by one operation. A larger one is built in pieces of about pieceBytes, so that
@@ -29,9 +29,9 @@ func (w *writer) writeKey(it *rdb.Item) error {
 	case !isSmall(it):
 		k.writeInPieces(it)
 	case c == nil:
-		op := kv.Op{Kind: kv.Put, DB: k.db, Key: k.key, Value: bytes.Clone(it.Value.Chunks[0]), ExpiresAt: it.ExpiresAt}
+		op := store.Op{Kind: store.Put, DB: k.db, Key: k.key, Value: bytes.Clone(it.Value.Chunks[0]), ExpiresAt: it.ExpiresAt}
 		if it.ExpiresAt != 0 {
-			op.Kind = kv.PutExpiring
+			op.Kind = store.PutExpiring
 		}
 		w.add(op)
 	default:
@@ -42,13 +42,13 @@ func (w *writer) writeKey(it *rdb.Item) error {
 
 // A keyWriter writes one key. Its methods return no error, because its destination remembers the first failure.
 type keyWriter struct {
-	to  interface{ queue(kv.Op) } // a writer or a transaction
+	to  interface{ queue(store.Op) } // a writer or a transaction
 	db  uint8
 	key []byte
 }
 
 // next queues an operation on the key.
-func (k keyWriter) next(op kv.Op) {
+func (k keyWriter) next(op store.Op) {
 	op.DB, op.Key = k.db, k.key
 	k.to.queue(op)
 }
@@ -57,7 +57,7 @@ func (k keyWriter) command(name string, args ...[]byte) [][]byte {
 	return append([][]byte{[]byte(name), k.key}, args...)
 }
 
-func (k keyWriter) do(args [][]byte) { k.next(kv.Op{Kind: kv.Do, Args: args}) }
+func (k keyWriter) do(args [][]byte) { k.next(store.Op{Kind: store.Do, Args: args}) }
 
 func decimal(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 
@@ -79,11 +79,11 @@ func (k keyWriter) writeValue(v rdb.Value) {
 		k.writeStream(s)
 		return
 	}
-	k.next(kv.Op{Kind: kv.Delete})
+	k.next(store.Op{Kind: store.Delete})
 	switch c := v.Collection.(type) {
 	case nil:
 		for piece := range slices.Chunk(v.Chunks[0], wholeBytes) {
-			k.next(kv.Op{Kind: kv.Append, Long: true, Value: bytes.Clone(piece)})
+			k.next(store.Op{Kind: store.Append, Long: true, Value: bytes.Clone(piece)})
 		}
 	case *collection.List:
 		k.writeElements("rpush", c)
@@ -187,7 +187,7 @@ func groupsOf(s *collection.Stream) *collection.Stream {
 
 // streamLimit names the limit that keeps a stream from being written, or returns an empty string.
 func streamLimit(s *collection.Stream) string {
-	if s.Bytes() <= kv.MaxLargeValueBytes/2 {
+	if s.Bytes() <= store.MaxLargeValueBytes/2 {
 		return ""
 	}
 	for e := range s.Entries(collection.StreamID{}) {
@@ -195,11 +195,11 @@ func streamLimit(s *collection.Stream) string {
 		for name, value := range e.Fields() {
 			size += len(name) + len(value)
 		}
-		if size > kv.MaxLargeValueBytes {
+		if size > store.MaxLargeValueBytes {
 			return "stream with an entry that exceeds 64 MiB"
 		}
 	}
-	if len(rdb.Payload(rdb.Value{Collection: groupsOf(s)})) > kv.MaxLargeValueBytes {
+	if len(rdb.Payload(rdb.Value{Collection: groupsOf(s)})) > store.MaxLargeValueBytes {
 		return "stream whose consumers and deleted pending entries exceed 64 MiB"
 	}
 	return ""

@@ -11,8 +11,8 @@ import (
 	"time"
 	"unsafe"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -52,7 +52,7 @@ type batch struct {
 // The weight of an operation is its bytes plus opWeight. A batch is sent once it weighs minBatch. While its partition
 // is busy, it keeps growing up to maxBatch.
 const (
-	opWeight     = int(unsafe.Sizeof(kv.Op{}))
+	opWeight     = int(unsafe.Sizeof(store.Op{}))
 	minBatch     = 256 << 10
 	maxBatch     = 1 << 20
 	writerBudget = 48 << 20
@@ -70,14 +70,14 @@ func newWriter(cluster Cluster, timeout time.Duration, budget int, written *atom
 }
 
 // queue waits until the writer has room, and then adds an operation.
-func (w *writer) queue(op kv.Op) {
+func (w *writer) queue(op store.Op) {
 	if w.pace(op.Key) == nil {
 		w.add(op)
 	}
 }
 
 // add queues an operation, whose memory must stay unchanged. The caller follows it with pace or endKey.
-func (w *writer) add(op kv.Op) {
+func (w *writer) add(op store.Op) {
 	if w.err != nil {
 		return
 	}
@@ -85,7 +85,7 @@ func (w *writer) add(op kv.Op) {
 	weight := opWeight + op.Bytes()
 	if len(l.queue) == 0 || l.queue[len(l.queue)-1].weight+weight > maxBatch {
 		b := &batch{lane: l}
-		b.Ops = make([]kv.Op, 0, min(minBatch, w.budget/len(w.lanes))/weight+1)
+		b.Ops = make([]store.Op, 0, min(minBatch, w.budget/len(w.lanes))/weight+1)
 		l.queue = append(l.queue, b)
 	}
 	b := l.queue[len(l.queue)-1]
@@ -93,7 +93,7 @@ func (w *writer) add(op kv.Op) {
 }
 
 // requeue makes some operations of a finished batch the next batch of their lane.
-func (w *writer) requeue(l *lane, ops []kv.Op) {
+func (w *writer) requeue(l *lane, ops []store.Op) {
 	b := &batch{lane: l}
 	b.Ops = ops
 	for i := range ops {
@@ -150,7 +150,7 @@ func (b *batch) sort() {
 	}
 	order := slices.Clone(b.ends) // 0, 1, 2 and so on
 	slices.SortFunc(order, func(i, j int) int { return cmp.Or(bytes.Compare(b.Ops[i].Key, b.Ops[j].Key), i-j) })
-	sorted := make([]kv.Op, len(order))
+	sorted := make([]store.Op, len(order))
 	for i, from := range order {
 		sorted[i] = b.Ops[from]
 	}
@@ -181,7 +181,7 @@ func (w *writer) finish(b *batch) {
 func (w *writer) countWritten(b *batch) (err error) {
 	succeeded := 0
 	for ; succeeded < len(b.Ops); succeeded++ {
-		if r := b.Results[succeeded]; r.Code != kv.OK {
+		if r := b.Results[succeeded]; r.Code != store.OK {
 			err = explainResult(&b.Ops[succeeded], r)
 			break
 		}
@@ -224,23 +224,23 @@ func explainCall(err error) error {
 }
 
 // lackOfSpace returns the error for a result that was refused because a node is full, or nil.
-func lackOfSpace(r kv.Result) error {
+func lackOfSpace(r store.Result) error {
 	switch r.Code {
-	case kv.OutOfMemory:
+	case store.OutOfMemory:
 		return errMemoryFull
-	case kv.DiskFull:
+	case store.DiskFull:
 		return errDiskFull
 	}
 	return nil
 }
 
-func explainResult(op *kv.Op, r kv.Result) error {
+func explainResult(op *store.Op, r store.Result) error {
 	if err := lackOfSpace(r); err != nil {
 		return err
 	}
 	text := strings.TrimSpace(strings.TrimPrefix(string(r.Value), "-"))
 	if text == "" {
-		text = kv.ErrorText(r.Code)
+		text = store.ErrorText(r.Code)
 	}
 	return fmt.Errorf("the cluster refused the key %s of database %d: %s", quote(op.Key), op.DB, printable(text))
 }

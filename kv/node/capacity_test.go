@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -34,21 +34,21 @@ func TestStalledFollowerEvictsNothing(t *testing.T) {
 			c.boot(3, func(c *node.Config) { c.MaxMemory = 1000 })
 			c.world.Run(5 * time.Second)
 			leader, serial := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}, uint64(0)
-			c.ask(leader, message.Request{Body: kv.RaiseCommand(kv.Level)})
+			c.ask(leader, message.Request{Body: store.RaiseCommand(store.Level)})
 			born := uint64(c.clusterMap(1).Stamp)
-			run := func(op kv.Op) {
+			run := func(op store.Op) {
 				serial++
-				c.ask(leader, message.Request{Body: kv.Command{Session: kv.Session{ID: 2, Born: born, Serial: serial}, Ops: []kv.Op{op}}.AppendTo(nil)})
+				c.ask(leader, message.Request{Body: store.Command{Session: store.Session{ID: 2, Born: born, Serial: serial}, Ops: []store.Op{op}}.AppendTo(nil)})
 				c.world.Run(3 * time.Second)
 			}
-			run(kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{"cache"}}, eviction.AllParts))
-			run(kv.Op{Kind: kv.Put, Key: []byte("fixed"), Value: make([]byte, 700)})
-			run(kv.Op{Kind: kv.Put, Key: []byte("also fixed"), Value: make([]byte, 700)})
+			run(store.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{"cache"}}, eviction.AllParts))
+			run(store.Op{Kind: store.Put, Key: []byte("fixed"), Value: make([]byte, 700)})
+			run(store.Op{Kind: store.Put, Key: []byte("also fixed"), Value: make([]byte, 700)})
 			stall(c, n)
-			run(kv.Op{Kind: kv.Clear})
+			run(store.Op{Kind: store.Clear})
 			const keys = 3
 			for i := range keys {
-				run(kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "cache", i)})
+				run(store.Op{Kind: store.Put, Key: fmt.Append(nil, "cache", i)})
 			}
 			if got := c.status(1).Replicas[0].Summary.Items; got != keys {
 				t.Errorf("the leader holds %d of %d keys", got, keys)
@@ -66,33 +66,33 @@ func TestReturningFollowerRefusesNothingUntilItHasCaughtUp(t *testing.T) {
 	c.boot(3, func(c *node.Config) { c.MaxMemory = 1000 })
 	c.world.Run(5 * time.Second)
 	leader, serial := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}, uint64(0)
-	c.ask(leader, message.Request{Body: kv.RaiseCommand(kv.Level)})
+	c.ask(leader, message.Request{Body: store.RaiseCommand(store.Level)})
 	born := uint64(c.clusterMap(1).Stamp)
-	expect := func(want kv.Code, op kv.Op, pause time.Duration) {
+	expect := func(want store.Code, op store.Op, pause time.Duration) {
 		t.Helper()
 		serial++
-		command := kv.Command{Session: kv.Session{ID: 2, Born: born, Serial: serial, Acked: serial - 1}, Ops: []kv.Op{op}}
-		reply, _ := kv.DecodeReply(c.ask(leader, message.Request{Body: command.AppendTo(nil)}).(message.Response).Body)
+		command := store.Command{Session: store.Session{ID: 2, Born: born, Serial: serial, Acked: serial - 1}, Ops: []store.Op{op}}
+		reply, _ := store.DecodeReply(c.ask(leader, message.Request{Body: command.AppendTo(nil)}).(message.Response).Body)
 		if len(reply.Results) != 1 || reply.Results[0].Code != want {
 			t.Fatalf("write %d: got %v, want %v", serial, reply, want)
 		}
 		c.world.Run(pause)
 	}
-	short := kv.Op{Kind: kv.Put, Key: []byte("short")}
+	short := store.Op{Kind: store.Put, Key: []byte("short")}
 	fill := func() {
-		expect(kv.OK, kv.Op{Kind: kv.Put, Key: []byte("a"), Value: make([]byte, 700)}, 0)
-		expect(kv.OK, kv.Op{Kind: kv.Put, Key: []byte("b"), Value: make([]byte, 700)}, 3*time.Second)
-		expect(kv.OutOfMemory, short, 0)
+		expect(store.OK, store.Op{Kind: store.Put, Key: []byte("a"), Value: make([]byte, 700)}, 0)
+		expect(store.OK, store.Op{Kind: store.Put, Key: []byte("b"), Value: make([]byte, 700)}, 3*time.Second)
+		expect(store.OutOfMemory, short, 0)
 	}
 	fill()
 	lift := n.Add("deaf", network.Cut{From: []actors.NodeID{1, 2}, To: []actors.NodeID{3}})
 	for range 200 {
-		expect(kv.OK, kv.Op{Kind: kv.Delete}, time.Millisecond)
+		expect(store.OK, store.Op{Kind: store.Delete}, time.Millisecond)
 	}
-	expect(kv.OK, kv.Op{Kind: kv.Clear}, 3*time.Second)
+	expect(store.OK, store.Op{Kind: store.Clear}, 3*time.Second)
 	lift()
 	for range 1500 {
-		expect(kv.OK, short, time.Millisecond)
+		expect(store.OK, short, time.Millisecond)
 	}
 	c.world.Run(3 * time.Second)
 	fill()

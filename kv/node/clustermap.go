@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -212,7 +212,7 @@ func (n *Node) allUpgraded() bool {
 // directory group's replica.
 func (n *Node) diskLevel(replica message.Status) uint64 {
 	if replica.Raft.Durable == 0 && !n.wasRemoved(wire.DirectoryGroup) {
-		return kv.FirstLevel
+		return store.FirstLevel
 	}
 	return n.directory.storedLevel
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -172,7 +172,7 @@ func TestGrowAndShrink(t *testing.T) {
 			t.Errorf("partition %d is on %v, and node %v leads it", p, owners, leader)
 		}
 	}
-	if s, _ := c.status(5).Replica(0); s.Summary.Items != 1 || s.Summary.Level != kv.Level {
+	if s, _ := c.status(5).Replica(0); s.Summary.Items != 1 || s.Summary.Level != store.Level {
 		t.Errorf("partition 0 holds %+v", s.Summary)
 	}
 	c.wantHalt(1, "was removed from the cluster")
@@ -347,14 +347,14 @@ func TestUpgrade(t *testing.T) {
 		clear(c.old)
 		c.reboot(3)
 		c.settle(1, 2, 3, 4)
-		if s := c.status(3).Replicas[0]; s.Summary.Level != kv.Level {
+		if s := c.status(3).Replicas[0]; s.Summary.Level != store.Level {
 			t.Errorf("the level is %d", s.Summary.Level)
 		}
 	})
 	t.Run("a level that the program does not know", func(t *testing.T) {
 		c := newElastic(t, 1)
 		next := c.newest
-		next.Epoch, next.Level = next.Epoch+1, kv.Level+1
+		next.Epoch, next.Level = next.Epoch+1, store.Level+1
 		c.world.Send(root(1), next)
 		c.world.Run(time.Second)
 		c.wantHalt(1, "this binary supports only level")

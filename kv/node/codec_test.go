@@ -9,8 +9,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -209,13 +209,13 @@ var pinned = []struct {
 	{
 		wire.FeedBatch{
 			From: wire.Cursor{Stamp: 2}, To: wire.Cursor{Stamp: 4}, Gap: true, NotLeader: true, First: 3,
-			Events: []kv.Event{{Kind: kv.Flushed}, {Kind: kv.Published, Name: "a", Payload: []byte("b")}},
+			Events: []store.Event{{Kind: store.Flushed}, {Kind: store.Published, Name: "a", Payload: []byte("b")}},
 		},
 		"29" + "2002" + "3004" + "4001" + "4801" + "5003" + "5804" + "5801" + "620161" + "6a0162",
 	},
 	{
-		wire.FeedBatch{Events: []kv.Event{
-			{Kind: kv.Published, Rank: 1, Order: roundOrder}, {Kind: kv.OrderEnd, Rank: 2, Order: roundOrder, Ends: 3},
+		wire.FeedBatch{Events: []store.Event{
+			{Kind: store.Published, Rank: 1, Order: roundOrder}, {Kind: store.OrderEnd, Rank: 2, Order: roundOrder, Ends: 3},
 		}},
 		"29" + "5801" + "800101" + "8a011c" + "0a0b" + "0801" + "110200000000000000" + "110400000000000000" + "1805" + "22020001" +
 			"7005" + "790300000000000000" + "800102" + "900101",
@@ -231,11 +231,11 @@ var pinned = []struct {
 		"28" + "aa010101" + "b201020203" + "980101" + "5804" + "6801" + "7002" + "7803" + "8201012a" + "880101" + "900101",
 	},
 	{
-		wire.FeedBatch{Known: 2, Positions: []wire.Cursor{{Stamp: 5}, {Stamp: 7, Ordinal: 1}}, Events: []kv.Event{{Kind: kv.Omitted}}},
+		wire.FeedBatch{Known: 2, Positions: []wire.Cursor{{Stamp: 5}, {Stamp: 7, Ordinal: 1}}, Events: []store.Event{{Kind: store.Omitted}}},
 		"29" + "b2010405000201" + "b80102" + "5807",
 	},
 	{
-		wire.FeedBatch{NotificationsLost: true, Selection: 2, Events: []kv.Event{{Kind: kv.Published, Notification: true}}},
+		wire.FeedBatch{NotificationsLost: true, Selection: 2, Events: []store.Event{{Kind: store.Published, Notification: true}}},
 		"29" + "a00101" + "a80102" + "5801" + "980101",
 	},
 	{wire.Follow{User: wire.UserID{Name: "a", Created: 2}, Probe: true}, "28" + "c2010161" + "c80102" + "d00101"},
@@ -248,8 +248,8 @@ var pinned = []struct {
 	{wire.Census{ID: 1, Names: []string{"a"}, Counts: []uint64{0, 2}}, "2b" + "0801" + "120161" + "1a020002"},
 }
 
-var roundOrder = &kv.MessageOrder{
-	After: []kv.MessagePosition{{Partition: 1, Stamp: 2}}, Round: kv.StepID{Epoch: 4, Round: 5}, Partitions: []int{0, 1},
+var roundOrder = &store.MessageOrder{
+	After: []store.MessagePosition{{Partition: 1, Stamp: 2}}, Round: store.StepID{Epoch: 4, Round: 5}, Partitions: []int{0, 1},
 }
 
 var codec node.Codec

@@ -55,7 +55,7 @@ type Config struct {
 	Files FileReader
 	// Logs bounds the logs of all replicas together.
 	Logs LogLimits
-	// MaxMemory, unless zero, limits the bytes of all stores together: see [kv.Store.MemoryBytes].
+	// MaxMemory, unless zero, limits the bytes of all stores together: see [store.Store.MemoryBytes].
 	MaxMemory int
 	// MemoryBudget is the memory that the whole node may use, in bytes. It sizes the node's buffers. Zero means that it is
 	// unknown, and selects their largest sizes.
@@ -88,12 +88,12 @@ type Config struct {
 	IsMemoryShort func() bool
 	// TestLink, unless nil, adds the results of the transport's link tests to a hearing. It must not block.
 	TestLink func(*wire.Hearing)
-	// MaxLevel is the highest feature level that the node supports. Zero selects [kv.Level]. The simulator sets a
+	// MaxLevel is the highest feature level that the node supports. Zero selects [store.Level]. The simulator sets a
 	// lower one to run a node as an older release.
 	MaxLevel uint64
 	// HoldLevel keeps the cluster at its feature level until an operator raises it. A new cluster is raised anyway.
 	HoldLevel bool
-	// Machine returns a new, empty state machine for a group. If nil, it is [NewMachine] with [kv.SessionTTL], or
+	// Machine returns a new, empty state machine for a group. If nil, it is [NewMachine] with [store.SessionTTL], or
 	// [NewDirectory].
 	Machine func(raft.GroupID) peer.StateMachine
 	// Scale reduces the batch sizes and buffers of the journal, replicas, feeds and subscriptions, and Headroom is

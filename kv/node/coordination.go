@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/coordinator"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
@@ -22,10 +22,10 @@ type coordination struct {
 }
 
 // informCoordinator notifies the coordinator if the leader of partition 0 has changed. It does nothing while the
-// cluster needs no coordinator, or is below [kv.KeyspaceLevel].
+// cluster needs no coordinator, or is below [store.KeyspaceLevel].
 func (n *Node) informCoordinator(ctx actors.Context) {
 	c, m := &n.coordination, &n.config.Map
-	if c.known != c.told && m.Level >= kv.KeyspaceLevel && needsCoordinator(m) {
+	if c.known != c.told && m.Level >= store.KeyspaceLevel && needsCoordinator(m) {
 		c.told, c.hasLed = c.known, c.hasLed || c.known.Leader == n.self
 		n.updateGate(ctx) // the coordinator needs its gate before it serves any request
 		ctx.Send(n.local(wire.CoordinatorName), c.told)
@@ -34,7 +34,9 @@ func (n *Node) informCoordinator(ctx actors.Context) {
 
 // needsCoordinator reports whether a cluster may have work for a coordinator. With only one group, that is the scripts
 // which need numbers of subscribers.
-func needsCoordinator(m *ring.Map) bool { return len(m.Owners) > 1 || m.Level >= kv.AvailabilityLevel }
+func needsCoordinator(m *ring.Map) bool {
+	return len(m.Owners) > 1 || m.Level >= store.AvailabilityLevel
+}
 
 // updateGate makes the coordinator accept requests from the same nodes as the replica of partition 0 does: see
 // [peer.Gate].

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/network"
 )
@@ -16,19 +16,19 @@ import (
 // A costLoad is a number of connections at one node, each of which sends a pipeline and waits for its replies.
 type costLoad struct {
 	connections, pipeline int
-	command               func(r *rand.Rand) []kv.Op
+	command               func(r *rand.Rand) []store.Op
 }
 
 func randomKey(r *rand.Rand) []byte { return fmt.Append(nil, "key:", r.IntN(20_000)) }
 
-func getCommand(r *rand.Rand) []kv.Op { return []kv.Op{{Kind: kv.Get, Key: randomKey(r)}} }
+func getCommand(r *rand.Rand) []store.Op { return []store.Op{{Kind: store.Get, Key: randomKey(r)}} }
 
-func setCommand(r *rand.Rand) []kv.Op {
-	return []kv.Op{{Kind: kv.Put, Key: randomKey(r), Value: []byte("value")}}
+func setCommand(r *rand.Rand) []store.Op {
+	return []store.Op{{Kind: store.Put, Key: randomKey(r), Value: []byte("value")}}
 }
 
 // mgetBesideWrites returns an MGET of 16 keys, or one time in twenty a SET.
-func mgetBesideWrites(r *rand.Rand) (ops []kv.Op) {
+func mgetBesideWrites(r *rand.Rand) (ops []store.Op) {
 	if r.IntN(20) == 0 {
 		return setCommand(r)
 	}
@@ -38,12 +38,12 @@ func mgetBesideWrites(r *rand.Rand) (ops []kv.Op) {
 	return ops
 }
 
-var limiter = kv.NewScript([]byte(`local used = redis.call('INCR', KEYS[1])
+var limiter = store.NewScript([]byte(`local used = redis.call('INCR', KEYS[1])
 if used == 1 then redis.call('PEXPIRE', KEYS[1], 60000) end
 return used`))
 
-func limiterCommand(r *rand.Rand) []kv.Op {
-	return []kv.Op{limiter.Op([][]byte{randomKey(r)}, 1, false)}
+func limiterCommand(r *rand.Rand) []store.Op {
+	return []store.Op{limiter.Op([][]byte{randomKey(r)}, 1, false)}
 }
 
 // The bounds are about a tenth above what the loads cost. Lower them when a change makes a load cheaper.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -19,7 +19,7 @@ import (
 
 // introduction returns the encoded runs that this node has recorded, if a member may be waiting for them.
 func (h *heartbeats) introduction(m *member) string {
-	if !m.stranger || (m.hearing.Silent && m.run != 0) || h.cluster.Level < kv.LargeLevel {
+	if !m.stranger || (m.hearing.Silent && m.run != 0) || h.cluster.Level < store.LargeLevel {
 		return ""
 	}
 	var record []nodeRuns
@@ -38,7 +38,7 @@ func (h *heartbeats) needsIntroductions() bool {
 		return false
 	}
 	self := ring.NodeID(h.owner.Node)
-	hasWitnesses := h.cluster.Level >= kv.LargeLevel && len(h.cluster.DirectoryOwners) > 1
+	hasWitnesses := h.cluster.Level >= store.LargeLevel && len(h.cluster.DirectoryOwners) > 1
 	started := func(p int) bool { return !h.cluster.IsFounding(p) }
 	ownsReplica := h.cluster.Owns(self, ring.Directory) || slices.ContainsFunc(h.cluster.PartitionsOf(self), started)
 	return hasWitnesses && !ownsReplica

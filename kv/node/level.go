@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -27,9 +27,9 @@ func (b Heartbeat) level() uint64 {
 	case b.Level > 0:
 		return b.Level
 	case b.Epoch > 0:
-		return kv.TypesLevel
+		return store.TypesLevel
 	}
-	return kv.FirstLevel
+	return store.FirstLevel
 }
 
 // ownLevel returns the feature level that this node records for itself: none if its map has no directory group.
@@ -67,11 +67,11 @@ func (h *heartbeats) neverMet(id actors.NodeID) bool {
 }
 
 // levelBlocked reports whether an initial member keeps the cluster at the first feature level. That is a member that
-// has started before, and is now silent or runs a release below [kv.TypesLevel].
+// has started before, and is now silent or runs a release below [store.TypesLevel].
 func (h *heartbeats) levelBlocked() bool {
 	return slices.ContainsFunc(h.members, func(m member) bool {
 		other, _ := h.cluster.Member(ring.NodeID(m.id))
-		return other.Nonce == 0 && !h.neverMet(m.id) && (m.hearing.Silent || m.level < kv.TypesLevel)
+		return other.Nonce == 0 && !h.neverMet(m.id) && (m.hearing.Silent || m.level < store.TypesLevel)
 	})
 }
 
@@ -99,7 +99,7 @@ func (n *Node) raising(now time.Duration, replicas []message.Status) bool {
 	if !n.config.Map.Elastic() || now-n.joinedAt > maxRaiseWait || n.survey.heard == nil || n.survey.heard.levelBlocked {
 		return false
 	}
-	return n.config.Map.Level == kv.FirstLevel || slices.ContainsFunc(replicas, func(s message.Status) bool {
+	return n.config.Map.Level == store.FirstLevel || slices.ContainsFunc(replicas, func(s message.Status) bool {
 		initial := wire.Partition(s.Group) < n.config.Map.InitialPartitions()
 		return initial && s.Summary.Level == 0 && s.Stopped == "" && s.Raft.Configuration.Votes(raft.ID(n.self))
 	})

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -39,7 +39,7 @@ func (c *elastic) wantLevel(id actors.NodeID, level uint64) {
 		c.t.Fatalf("node %v has %d replicas; raising: %v", id, len(s.Replicas), s.Raising)
 	}
 	for _, r := range s.Replicas {
-		if got := max(r.Summary.Level, kv.FirstLevel); got != level {
+		if got := max(r.Summary.Level, store.FirstLevel); got != level {
 			c.t.Fatalf("node %v: group %d is at level %d, want %d", id, r.Group, got, level)
 		}
 	}
@@ -57,7 +57,7 @@ func TestNewClusterRaisesLevelBeforeItIsReady(t *testing.T) {
 				t.Fatalf("%+v: the level is still being raised", size)
 			}
 		}
-		c.wantLevel(1, kv.Level)
+		c.wantLevel(1, store.Level)
 	}
 }
 
@@ -73,7 +73,7 @@ func TestInitialMemberArrivesLate(t *testing.T) {
 	clear(c.old)
 	c.reboot(3)
 	c.settle(1, 2, 3)
-	c.wantLevel(3, kv.Level)
+	c.wantLevel(3, store.Level)
 }
 
 func TestHeartbeatOfPreviousReleaseIsRefused(t *testing.T) {
@@ -81,8 +81,8 @@ func TestHeartbeatOfPreviousReleaseIsRefused(t *testing.T) {
 	c.world.Run(10 * time.Second)
 	c.world.AddNode(3, func(spawn func(string, actors.Actor) actors.Ref) { spawn("pulse", previousRelease{}) })
 	c.world.Run(time.Second)
-	if h := c.status(1).Hearings[1]; h.NeverMet != (kv.Level > kv.TypesLevel) {
-		t.Errorf("at level %d node 1 reports %+v", kv.Level, h)
+	if h := c.status(1).Hearings[1]; h.NeverMet != (store.Level > store.TypesLevel) {
+		t.Errorf("at level %d node 1 reports %+v", store.Level, h)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestMemberThatHasStartedBlocksLevel(t *testing.T) {
 	c := newElastic(t, 3, 3)
 	c.world.Crash(3)
 	c.reboot(1, 2)
-	c.wantLevel(1, kv.FirstLevel)
+	c.wantLevel(1, store.FirstLevel)
 	c.world.Restart(3)
 	c.world.Run(5 * time.Second)
 	if len(c.halts) > 0 || !c.up(3) {
@@ -112,7 +112,7 @@ func TestUpgradedClusterWaitsForMemberThatHasNeverStarted(t *testing.T) {
 	c.world.Run(5 * time.Second)
 	clear(c.old)
 	c.reboot(1, 2)
-	c.wantLevel(1, kv.FirstLevel)
+	c.wantLevel(1, store.FirstLevel)
 	c.old[1] = true
 	c.reboot(1)
 	if len(c.halts) > 0 {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -60,9 +60,9 @@ func TestWriteCostDoesNotGrowWithState(t *testing.T) {
 		write := func(n, partitions int) {
 			for i := range n {
 				c.serial++
-				command := kv.Command{
-					Session: kv.Session{ID: 1, Born: uint64(born), Serial: c.serial, Acked: c.serial - 1},
-					Ops:     []kv.Op{{Kind: kv.Put, Key: fmt.Append(nil, i/partitions%(test.keys/test.partitions)), Value: make([]byte, valueBytes)}},
+				command := store.Command{
+					Session: store.Session{ID: 1, Born: uint64(born), Serial: c.serial, Acked: c.serial - 1},
+					Ops:     []store.Op{{Kind: store.Put, Key: fmt.Append(nil, i/partitions%(test.keys/test.partitions)), Value: make([]byte, valueBytes)}},
 				}
 				to := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(i % partitions))}
 				if r := c.ask(to, message.Request{ID: 1, Seen: born, Body: command.AppendTo(nil)}).(message.Response); r.Outcome != message.Done {

@@ -6,18 +6,18 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/waitable"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// A machine adapts a [kv.Store] to a Raft group's state machine interface.
+// A machine adapts a [store.Store] to a Raft group's state machine interface.
 type machine struct {
 	peer.Extensible
-	store *kv.Store
+	store *store.Store
 	told  uint64 // the store's count of repeated commands at the last call of Reached
 }
 
@@ -25,23 +25,23 @@ type machine struct {
 var _ peer.Store = (*machine)(nil)
 
 // NewMachine returns the empty state machine of a partition. Its sessions expire after ttl, which
-// must be the same for all nodes and clients of a cluster; see [kv.NewWithTTL]. Production uses
-// [kv.SessionTTL].
+// must be the same for all nodes and clients of a cluster; see [store.NewWithTTL]. Production uses
+// [store.SessionTTL].
 func NewMachine(ttl time.Duration) peer.StateMachine {
-	return &machine{store: kv.NewWithTTL(uint64(ttl))}
+	return &machine{store: store.NewWithTTL(uint64(ttl))}
 }
 
-// SetScale calls [kv.Store.SetScale] for a machine from [NewMachine].
+// SetScale calls [store.Store.SetScale] for a machine from [NewMachine].
 func SetScale(m peer.StateMachine, p scale.Percent) { m.(*machine).store.SetScale(p) }
 
-// ResetTerm calls [kv.Store.ResetTerm] for a machine from [NewMachine].
+// ResetTerm calls [store.Store.ResetTerm] for a machine from [NewMachine].
 func ResetTerm(m peer.StateMachine) { m.(*machine).store.ResetTerm() }
 
 // StoreOf returns the store of a machine that [NewMachine] has made.
-func StoreOf(m peer.StateMachine) *kv.Store { return m.(*machine).store }
+func StoreOf(m peer.StateMachine) *store.Store { return m.(*machine).store }
 
-// Items is [kv.Store.Items], for the checks of the simulator.
-func (m *machine) Items() iter.Seq[*kv.Item] { return m.store.Items() }
+// Items is [store.Store.Items], for the checks of the simulator.
+func (m *machine) Items() iter.Seq[*store.Item] { return m.store.Items() }
 
 // Apply ignores entries that Raft appends for itself.
 func (m *machine) Apply(e raft.Entry) []byte {
@@ -78,7 +78,7 @@ func (m *machine) Read(query []byte, _ raft.Stamp) []byte { return m.store.Read(
 
 // WithTime implements [peer.Expiring].
 func (m *machine) WithTime(command []byte, stamp, now raft.Stamp) []byte {
-	return kv.WithTime(command, uint64(stamp), uint64(now))
+	return store.WithTime(command, uint64(stamp), uint64(now))
 }
 
 // ReadAt implements [peer.Expiring].
@@ -87,14 +87,14 @@ func (m *machine) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 }
 
 // ServesSessions implements [peer.Sequential].
-func (m *machine) ServesSessions() bool { return m.store.Level() >= kv.SessionLevel }
+func (m *machine) ServesSessions() bool { return m.store.Level() >= store.SessionLevel }
 
 // Observed implements [peer.Sequential].
 func (m *machine) Observed() raft.Stamp { return raft.Stamp(m.store.Observed()) }
 
-// ReadDirect implements [peer.DirectReader] for a [*kv.ShortRead].
+// ReadDirect implements [peer.DirectReader] for a [*store.ShortRead].
 func (m *machine) ReadDirect(query any, now raft.Stamp) bool {
-	return m.store.ReadShort(query.(*kv.ShortRead), uint64(now))
+	return m.store.ReadShort(query.(*store.ShortRead), uint64(now))
 }
 
 // NeedsRescheduling implements [peer.Rescheduling].
@@ -124,10 +124,10 @@ func (m *machine) StartRead(query []byte, now raft.Stamp) peer.Job {
 	return asJob(m.store.StartRead(query, uint64(now)))
 }
 
-// A job adapts a [kv.Job] to [peer.Job].
-type job struct{ *kv.Job }
+// A job adapts a [store.Job] to [peer.Job].
+type job struct{ *store.Job }
 
-func asJob(j *kv.Job) peer.Job {
+func asJob(j *store.Job) peer.Job {
 	if j == nil {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (m *machine) AddsData(command []byte) bool { return m.store.AddsData(comman
 func (m *machine) SnapshotBytes() int { return m.store.SnapshotBytes() }
 
 // Grows implements [peer.Stored].
-func (m *machine) Grows(command []byte) bool { return kv.MayGrow(command) }
+func (m *machine) Grows(command []byte) bool { return store.MayGrow(command) }
 
 // WithoutDiskGrowth implements [peer.Stored].
 func (m *machine) WithoutDiskGrowth(command []byte) ([]byte, bool) {
@@ -189,14 +189,14 @@ func (m *machine) WithCeiling(command []byte, bytes int, final bool) []byte {
 
 // WithoutExcess implements [peer.Capped].
 func (m *machine) WithoutExcess(command []byte, headroom int) []byte {
-	return kv.WithoutExcess(command, headroom)
+	return store.WithoutExcess(command, headroom)
 }
 
 // Deletes implements [peer.Capped].
-func (m *machine) Deletes(command []byte) bool { return kv.Deletes(command) }
+func (m *machine) Deletes(command []byte) bool { return store.Deletes(command) }
 
 // Excess implements [peer.Capped].
-func (m *machine) Excess(result []byte) int { return kv.Excess(result) }
+func (m *machine) Excess(result []byte) int { return store.Excess(result) }
 
 // ReplyBytes implements [peer.Capped].
 func (m *machine) ReplyBytes() int { return m.store.RememberedBytes() }
@@ -210,13 +210,15 @@ func (m *machine) WithAllowance(command []byte, first, full int) []byte {
 func (m *machine) AllowReads(first, full int) { m.store.AllowReads(first, full) }
 
 // NeedsMemory implements [peer.Budgeted].
-func (m *machine) NeedsMemory(result []byte) bool { return kv.NeedsMemory(result) }
+func (m *machine) NeedsMemory(result []byte) bool { return store.NeedsMemory(result) }
 
 // UploadOf implements [peer.Budgeted].
-func (m *machine) UploadOf(command []byte) (session uint64, bytes int) { return kv.UploadOf(command) }
+func (m *machine) UploadOf(command []byte) (session uint64, bytes int) {
+	return store.UploadOf(command)
+}
 
 // IsByUser implements [peer.UserAware].
-func (*machine) IsByUser(command []byte) bool { return kv.HasQuota(command) }
+func (*machine) IsByUser(command []byte) bool { return store.HasQuota(command) }
 
 // ChooseAbandoned implements [peer.Reclaiming].
 func (m *machine) ChooseAbandoned(now raft.Stamp, isActive func(session uint64) bool) []byte {
@@ -260,17 +262,17 @@ func (m *machine) Available(key, condition string, limit int) int {
 
 // hasMoved reports whether the key of a waiter belongs to another partition.
 func (m *machine) hasMoved(qualified string) bool {
-	_, key := kv.SplitKey(qualified)
+	_, key := store.SplitKey(qualified)
 	return !m.store.Owns([]byte(key))
 }
 
 // Served implements [peer.Awaitable].
 func (m *machine) Served(result []byte) bool {
-	reply, err := kv.DecodeReply(result)
+	reply, err := store.DecodeReply(result)
 	return err == nil && waitable.EndsWait(reply.Results)
 }
 
-// TakeEvents implements [peer.Emitting] with a [*kv.Events].
+// TakeEvents implements [peer.Emitting] with a [*store.Events].
 func (m *machine) TakeEvents() any {
 	if events := m.store.TakeEvents(); events != nil {
 		return events
@@ -287,7 +289,7 @@ func (m *machine) LastOrdered() raft.Stamp { return raft.Stamp(m.store.LastOrder
 // RecordChanges implements [peer.Emitting].
 func (m *machine) RecordChanges(on bool) { m.store.RecordChanges(on) }
 
-// Notes implements [peer.Annotating] with [kv.Flushes].
+// Notes implements [peer.Annotating] with [store.Flushes].
 func (m *machine) Notes(first, last raft.Stamp) []byte {
 	return m.store.Flushes(uint64(first), uint64(last)).AppendTo(nil)
 }
@@ -298,10 +300,10 @@ func (m *machine) Report(query string, now time.Duration) string {
 }
 
 // IsStep implements [peer.Locking].
-func (m *machine) IsStep(command []byte) (step, release bool) { return kv.IsStep(command) }
+func (m *machine) IsStep(command []byte) (step, release bool) { return store.IsStep(command) }
 
 // MetLock implements [peer.Locking].
-func (m *machine) MetLock(result []byte) bool { return kv.IsLockedReply(result) }
+func (m *machine) MetLock(result []byte) bool { return store.IsLockedReply(result) }
 
 // Locked implements [peer.Locking].
 func (m *machine) Locked() bool {
@@ -336,19 +338,19 @@ func (m *machine) CaptureComparable() peer.Capture { return m.store.ComparableSn
 // Restore begins to build a store from a snapshot.
 func (m *machine) Restore() peer.Restorer { return restorer{m.store.Loader()} }
 
-// A restorer adapts a [kv.Loader] to [peer.Restorer].
-type restorer struct{ *kv.Loader }
+// A restorer adapts a [store.Loader] to [peer.Restorer].
+type restorer struct{ *store.Loader }
 
 // Machine returns the state machine around the store that was loaded.
 func (r restorer) Machine() (peer.StateMachine, error) {
-	store, err := r.Store()
+	loaded, err := r.Store()
 	if err != nil {
 		return nil, err
 	}
-	return &machine{store: store}, nil
+	return &machine{store: loaded}, nil
 }
 
-// Digest returns the hash of the whole state: see [kv.Store.Digest].
+// Digest returns the hash of the whole state: see [store.Store.Digest].
 func (m *machine) Digest() uint64 { return m.store.Digest() }
 
 // Summary returns the number of keys, their hash and memory, and the level.
@@ -361,7 +363,7 @@ func (m *machine) Summary() message.Summary {
 	libraries := m.store.Libraries()
 	s.LibraryBytes = uint64(libraries.MemoryBytes())
 	s.Redelivered, s.Undeliverable = m.store.Redelivered()
-	if level := m.store.Level(); level > kv.FirstLevel {
+	if level := m.store.Level(); level > store.FirstLevel {
 		s.Level = level
 	}
 	return s

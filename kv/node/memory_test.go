@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -22,23 +22,23 @@ func TestFullFollower(t *testing.T) {
 	send := func(partition int, body []byte) {
 		c.ask(actors.Ref{Node: 1, Name: message.PeerName(wire.Group(partition))}, message.Request{Body: body})
 	}
-	expect := func(partition int, want kv.Code) {
+	expect := func(partition int, want store.Code) {
 		t.Helper()
 		c.world.Run(2 * time.Second)
-		if r, _ := kv.DecodeReply(c.put(partition, "k").Body); len(r.Results) != 1 || r.Results[0].Code != want {
+		if r, _ := store.DecodeReply(c.put(partition, "k").Body); len(r.Results) != 1 || r.Results[0].Code != want {
 			t.Errorf("a put in partition %d gave %v, want %v", partition, r, want)
 		}
 	}
-	send(0, kv.RaiseCommand(kv.AvailabilityLevel))
-	send(1, kv.RaiseCommand(kv.AvailabilityLevel))
-	expect(0, kv.OK)
-	expect(0, kv.OutOfMemory)
-	expect(1, kv.OK)
+	send(0, store.RaiseCommand(store.AvailabilityLevel))
+	send(1, store.RaiseCommand(store.AvailabilityLevel))
+	expect(0, store.OK)
+	expect(0, store.OutOfMemory)
+	expect(1, store.OK)
 
-	session := kv.Session{ID: 2, Born: uint64(c.clusterMap(1).Stamp), Serial: 1}
-	send(0, kv.Command{Session: session, Ops: []kv.Op{{Kind: kv.Clear}}}.AppendTo(nil))
-	expect(0, kv.OK)
-	expect(0, kv.OutOfMemory)
+	session := store.Session{ID: 2, Born: uint64(c.clusterMap(1).Stamp), Serial: 1}
+	send(0, store.Command{Session: session, Ops: []store.Op{{Kind: store.Clear}}}.AppendTo(nil))
+	expect(0, store.OK)
+	expect(0, store.OutOfMemory)
 	c.world.Crash(3)
-	expect(0, kv.OK)
+	expect(0, store.OK)
 }

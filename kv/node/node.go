@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/coordinator"
@@ -13,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/feed"
 	"github.com/understudy-kv/understudy/kv/internal/space"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -85,10 +85,10 @@ func New(c Config) *Node {
 			if g == wire.DirectoryGroup {
 				return NewDirectory(ring.Map{})
 			}
-			return NewMachine(time.Duration(kv.SessionTTL))
+			return NewMachine(time.Duration(store.SessionTTL))
 		}
 	}
-	c.MaxLevel = min(cmp.Or(c.MaxLevel, kv.Level), kv.Level)
+	c.MaxLevel = min(cmp.Or(c.MaxLevel, store.Level), store.Level)
 	groups := len(c.Map.Owners)
 	return &Node{
 		config: c, owners: c.Map.Owners, leaders: make([]ring.NodeID, groups), groups: addedGroups{atStart: groups, stored: groups},
@@ -272,4 +272,4 @@ type (
 )
 
 // Every command fits into a request; the compiler checks it.
-const _ uint = peer.MaxBodyBytes - kv.MaxCommandBytes
+const _ uint = peer.MaxBodyBytes - store.MaxCommandBytes

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -122,9 +122,9 @@ func (c *cluster) put(partition int, key string) message.Response {
 
 // put encodes a command that writes one key.
 func put(born, serial uint64, key string) []byte {
-	return kv.Command{
-		Session: kv.Session{ID: 1, Born: born, Serial: serial, Acked: serial - 1},
-		Ops:     []kv.Op{{Kind: kv.Put, Key: []byte(key), Value: []byte("v")}},
+	return store.Command{
+		Session: store.Session{ID: 1, Born: born, Serial: serial, Acked: serial - 1},
+		Ops:     []store.Op{{Kind: store.Put, Key: []byte(key), Value: []byte("v")}},
 	}.AppendTo(nil)
 }
 
@@ -420,7 +420,7 @@ func TestGroupOfPartition(t *testing.T) {
 }
 
 func TestMachineAppliesCommandsOnly(t *testing.T) {
-	m := node.NewMachine(time.Duration(kv.SessionTTL))
+	m := node.NewMachine(time.Duration(store.SessionTTL))
 	before := m.Summary()
 	command := put(0, 1, "k")
 	m.Apply(raft.Entry{Index: 1, Term: 1, Stamp: 1, Kind: raft.NoOp, Data: command})
@@ -431,8 +431,8 @@ func TestMachineAppliesCommandsOnly(t *testing.T) {
 	if after := m.Summary(); after.Items != 1 || after.Hash == before.Hash {
 		t.Errorf("a command gave %+v", after)
 	}
-	query := kv.Command{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("k")}}}.AppendTo(nil)
-	reply, err := kv.DecodeReply(m.Read(query, 2))
+	query := store.Command{Ops: []store.Op{{Kind: store.Get, Key: []byte("k")}}}.AppendTo(nil)
+	reply, err := store.DecodeReply(m.Read(query, 2))
 	if err != nil || len(reply.Results) != 1 || string(reply.Results[0].Value) != "v" {
 		t.Errorf("read %+v, error %v", reply, err)
 	}

@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/internal/coordinator"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -65,7 +65,7 @@ func (n *Node) startPeers(ctx actors.Context, m journal.Recovered) {
 
 // checkMap halts the node if its journal holds a group that its map does not have, and that no later map can add.
 func (n *Node) checkMap(ctx actors.Context, states []journal.GroupState) bool {
-	if n.config.Map.Elastic() && n.config.MaxLevel >= kv.LayoutLevel {
+	if n.config.Map.Elastic() && n.config.MaxLevel >= store.LayoutLevel {
 		return true
 	}
 	for _, s := range states {
@@ -117,7 +117,7 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Unmet:         n.unmet,
 		Members:       n.members,
 		Gated:         group != wire.DirectoryGroup, // a node with a new address must announce that before it can be met
-		LevelUnknown:  n.config.Map.Elastic() && n.config.Map.Level <= kv.FirstLevel,
+		LevelUnknown:  n.config.Map.Elastic() && n.config.Map.Level <= store.FirstLevel,
 		MovedTo:       n.movedTo(n.config.Map, group),
 		SharesJournal: sharesJournal(n.config.Map, group),
 		Scale:         n.config.Scale,

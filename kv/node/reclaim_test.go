@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -22,9 +22,9 @@ func newLoadedNode(t *testing.T, onShrunk func()) (c *cluster, write func(key, v
 	born := c.clusterMap(1).Stamp
 	return c, func(key, valueBytes int) {
 		c.serial++
-		command := kv.Command{
-			Session: kv.Session{ID: 1, Born: uint64(born), Serial: c.serial, Acked: c.serial - 1},
-			Ops:     []kv.Op{{Kind: kv.Put, Key: fmt.Append(nil, key), Value: make([]byte, valueBytes)}},
+		command := store.Command{
+			Session: store.Session{ID: 1, Born: uint64(born), Serial: c.serial, Acked: c.serial - 1},
+			Ops:     []store.Op{{Kind: store.Put, Key: fmt.Append(nil, key), Value: make([]byte, valueBytes)}},
 		}
 		to := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}
 		if r := c.ask(to, message.Request{ID: 1, Seen: born, Body: command.AppendTo(nil)}).(message.Response); r.Outcome != message.Done {

@@ -12,7 +12,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -171,7 +171,7 @@ func samePlacement(a, b ring.Map) bool {
 // 4 there are no revisions, because a node may be rolled back to a release that cannot prove them.
 func (h *heartbeats) writeRevisions(ctx actors.Context) {
 	history := &h.runs
-	if len(history.unsynced) > 0 || h.cluster.Level < kv.LargeLevel {
+	if len(history.unsynced) > 0 || h.cluster.Level < store.LargeLevel {
 		return
 	}
 	var record []nodeRuns

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -19,9 +19,9 @@ func (n *Node) workLimits() peer.WorkLimits {
 	}
 	work := budget.DivideWork(n.config.MemoryBudget)
 	return peer.WorkLimits{
-		FirstBytes: n.config.Scale.Bytes(min(work.First, kv.MaxAllowance)),
-		FullBytes:  min(work.Full, kv.MaxAllowance),
-		QueueBytes: min(work.Queue, kv.MaxAllowance),
+		FirstBytes: n.config.Scale.Bytes(min(work.First, store.MaxAllowance)),
+		FullBytes:  min(work.Full, store.MaxAllowance),
+		QueueBytes: min(work.Queue, store.MaxAllowance),
 	}
 }
 
@@ -90,7 +90,7 @@ func (l *workLedger) grant(shares budget.Shares) (until raft.Stamp) {
 		l.usedBytes += int64(a.HeldBytes)
 	}
 	for _, job := range l.heavyJobs { // a leader should keep its command waiting, rather than its whole partition
-		claims = append(claims, peer.WorkClaim{Since: job.Stamp, Bytes: int(min(shares.Work, kv.MaxAllowance))})
+		claims = append(claims, peer.WorkClaim{Since: job.Stamp, Bytes: int(min(shares.Work, store.MaxAllowance))})
 	}
 	slices.SortStableFunc(claims, func(a, b peer.WorkClaim) int { return cmp.Compare(a.Since, b.Since) })
 	for i, c := range claims {

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/scale"
@@ -213,7 +213,7 @@ func (a *Actor) adopt(ctx actors.Context, m wire.ClusterMap) {
 }
 
 // enabled reports whether all nodes are known to understand the messages of this package.
-func (a *Actor) enabled() bool { return a.clusterMap.Level >= kv.ApplicationLevel }
+func (a *Actor) enabled() bool { return a.clusterMap.Level >= store.ApplicationLevel }
 
 func (a *Actor) partitionOf(name string) int { return a.layout.Locate([]byte(name)) }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -26,10 +26,10 @@ type scriptedCluster struct {
 	leaderless [2]bool
 	mute       [2]bool // the leader answers reads, but its batches are lost
 	applied    [2]raft.Stamp
-	published  [2]raft.Stamp       // the stamp of each partition's only message, or zero
-	order      [2]*kv.MessageOrder // the order of that message
-	burstUntil [2]time.Duration    // until then, each batch has only a notification
-	fence      [2]kv.StepID
+	published  [2]raft.Stamp          // the stamp of each partition's only message, or zero
+	order      [2]*store.MessageOrder // the order of that message
+	burstUntil [2]time.Duration       // until then, each batch has only a notification
+	fence      [2]store.StepID
 	layout     [2]ring.Layout
 
 	sent, received int
@@ -37,7 +37,7 @@ type scriptedCluster struct {
 }
 
 func newScriptedCluster() *scriptedCluster {
-	s := &scriptedCluster{actor: NewActor(Config{}), level: kv.ApplicationLevel, applied: [2]raft.Stamp{10, 10}}
+	s := &scriptedCluster{actor: NewActor(Config{}), level: store.ApplicationLevel, applied: [2]raft.Stamp{10, 10}}
 	s.hub = NewHub(func(m actors.Message) { s.deliver(actors.Ref{}, m) }, nil)
 	return s
 }
@@ -63,9 +63,9 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 		r := message.Response{ID: m.ID, Outcome: message.Done, Stamp: s.applied[wire.Partition(group)]}
 		if len(m.Body) > 0 {
 			fence := s.fence[wire.Partition(group)]
-			encoded := kv.StepHeader{ID: fence}.Op(kv.Try).Value[:3*8]
+			encoded := store.StepHeader{ID: fence}.Op(store.Try).Value[:3*8]
 			layout := s.layout[wire.Partition(group)].AppendTo(nil)
-			r.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: encoded, Next: layout}}}.AppendTo(nil)
+			r.Body = store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK, Value: encoded, Next: layout}}}.AppendTo(nil)
 		}
 		if s.leaderless[wire.Partition(group)] {
 			r.Outcome = message.NotLeader
@@ -76,10 +76,10 @@ func (s *scriptedCluster) Send(to actors.Ref, m actors.Message) {
 		b := wire.FeedBatch{Feed: m.Feed, ID: m.ID, From: m.Cursor, To: m.Cursor, NotLeader: s.leaderless[p]}
 		if s.now < s.burstUntil[p] {
 			b.To.Ordinal, b.First = b.To.Ordinal+1, b.From.Stamp
-			b.Events = []kv.Event{{Kind: kv.Published, Notification: true, Name: "__keyspace@0__:k"}}
+			b.Events = []store.Event{{Kind: store.Published, Notification: true, Name: "__keyspace@0__:k"}}
 		} else if at := s.published[p]; at >= m.Cursor.Stamp {
 			b.To, b.First = wire.CursorAfter(at), at
-			b.Events = []kv.Event{{Kind: kv.Published, Name: "c", Order: s.order[p], Ends: uint64(at)}}
+			b.Events = []store.Event{{Kind: store.Published, Name: "c", Order: s.order[p], Ends: uint64(at)}}
 		}
 		if m.Renew && !s.mute[p] {
 			s.deliver(to, b)
@@ -115,9 +115,9 @@ func TestFirstSubscription(t *testing.T) {
 		leaderless [2]bool
 		want       error
 	}{
-		{"before the upgrade", kv.SessionLevel, [2]bool{}, ErrLevel},
-		{"without partition 0", kv.ApplicationLevel, [2]bool{0: true}, ErrUnavailable},
-		{"without partition 1", kv.ApplicationLevel, [2]bool{1: true}, nil},
+		{"before the upgrade", store.SessionLevel, [2]bool{}, ErrLevel},
+		{"without partition 0", store.ApplicationLevel, [2]bool{0: true}, ErrUnavailable},
+		{"without partition 1", store.ApplicationLevel, [2]bool{1: true}, nil},
 	} {
 		s := newScriptedCluster()
 		s.level, s.leaderless = test.level, test.leaderless

@@ -128,7 +128,7 @@ func (c *Conn) Broadcast(prefixes []string, done func(error)) {
 	c.hub.send(&request{conn: c, verb: broadcast, names: prefixes, done: done})
 }
 
-// IgnoreWriter suppresses the invalidations for operations with this [kv.Op.Writer]. Zero suppresses none.
+// IgnoreWriter suppresses the invalidations for operations with this [store.Op.Writer]. Zero suppresses none.
 func (c *Conn) IgnoreWriter(writer uint64) { c.hub.send(ignoredWriter{c, writer}) }
 
 type ignoredWriter struct {

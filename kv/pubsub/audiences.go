@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -36,12 +36,12 @@ func (a *Actor) answerAsker(ctx actors.Context, c *census) {
 }
 
 // sizeOf returns how many of this actor's subscriptions belong to an audience.
-func (a *Actor) sizeOf(audience kv.Audience) uint64 {
+func (a *Actor) sizeOf(audience store.Audience) uint64 {
 	kind, channel := audience.Split()
 	switch kind {
-	case kv.ShardReceivers:
+	case store.ShardReceivers:
 		return a.countReceivers(Shard, channel, nil)
-	case kv.ChannelReceivers:
+	case store.ChannelReceivers:
 		return a.countReceivers(Channel, channel, nil)
 	}
 	return a.subscriptions[Channel].byName[channel].count(nil)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -86,7 +86,7 @@ func (a *Actor) answer(q wire.CensusRequest, only func(Receiver) bool) wire.Cens
 	if q.Kind == wire.NodeAudiences {
 		m := wire.Census{ID: q.ID, Counts: make([]uint64, len(q.Names))}
 		for i, name := range q.Names {
-			m.Counts[i] = a.sizeOf(kv.Audience(name))
+			m.Counts[i] = a.sizeOf(store.Audience(name))
 		}
 		return m
 	}

@@ -13,7 +13,7 @@ func (h *Hub) ServeClients(serve func(request []string, reply func(lines []strin
 }
 
 // AskAboutClients sends a request to the front ends of all other nodes, and returns their lines as the Names of the answer. It needs
-// [kv.FidelityLevel]. Nodes that do not answer within half a second are left out.
+// [store.FidelityLevel]. Nodes that do not answer within half a second are left out.
 func (h *Hub) AskAboutClients(request []string, done func(Answer)) {
 	h.send(clientQuestion{request, func(a Answer) { h.tell(func() { done(a) }) }})
 }

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -66,17 +66,17 @@ type cursor struct {
 	doubtful raft.Stamp
 
 	// These fields are for a feed of messages: see order.go.
-	pending      []kv.Event    // the rest of the last batch
+	pending      []store.Event // the rest of the last batch
 	pendingSince time.Duration // when it last took a batch or delivered an event
 	selection    uint64        // the [wire.FeedBatch.Selection] of that batch
 	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
-	nextRound    kv.StepID     // no message of a round before this one is still to be delivered
+	nextRound    store.StepID  // no message of a round before this one is still to be delivered
 	layout       uint64        // the number of the layout under which its next message was published
 
 	// These fields are for an exact selection.
-	known         uint64    // the version that the leader has
-	eager         bool      // a message of another cursor waits for the next batch
-	expectedRound kv.StepID // other feeds have shown that nextRound will reach this round
+	known         uint64       // the version that the leader has
+	eager         bool         // a message of another cursor waits for the next batch
+	expectedRound store.StepID // other feeds have shown that nextRound will reach this round
 
 	// The remaining fields are for a feed of changes. The cursor has reported every key that has changed since the mark
 	// namedSince.
@@ -229,20 +229,20 @@ func (a *Actor) read(ctx actors.Context, c *cursor, node actors.NodeID) {
 
 func (a *Actor) searchRequest(c *cursor) message.Request {
 	q := message.Request{ID: c.id, Read: true, Relay: c.searching && a.now-c.heardAt >= relayAfter}
-	if a.clusterMap.Level >= kv.KeyspaceLevel {
+	if a.clusterMap.Level >= store.KeyspaceLevel {
 		q.Body = fenceQuery
 	}
 	return q
 }
 
 // fenceQuery asks a store which rounds are over, and for its layout.
-var fenceQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
+var fenceQuery = store.Command{Ops: []store.Op{store.StepHeader{}.Op(store.Try)}}.AppendTo(nil)
 
 // decodeFence returns the first round that is not over and the layout, from the answer to [fenceQuery].
-func decodeFence(answer []byte) (kv.StepID, ring.Layout) {
-	reply, err := kv.DecodeReply(answer)
+func decodeFence(answer []byte) (store.StepID, ring.Layout) {
+	reply, err := store.DecodeReply(answer)
 	if err != nil || len(reply.Results) == 0 {
-		return kv.StepID{}, ring.Layout{}
+		return store.StepID{}, ring.Layout{}
 	}
 	round := reply.Results[0].Fence()
 	round.Attempt = 0
@@ -390,7 +390,7 @@ func (a *Actor) receiveChanges(ctx actors.Context, c *cursor, m wire.FeedBatch, 
 		c.namedSince = a.recent.now
 	}
 	a.learnMoves(m.Events)
-	if m.Gap && a.clusterMap.Level >= kv.LayoutLevel {
+	if m.Gap && a.clusterMap.Level >= store.LayoutLevel {
 		c.layoutAfter = m.To.Stamp - 1
 		a.search(ctx, c)
 	}

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // allow makes the actor a user's client, and sets that user's channels.
@@ -56,7 +56,7 @@ func TestClientRecoversFromRefusal(t *testing.T) {
 	l.settle()
 	l.conn.hub.Open(l).Subscribe(Channel, []string{"mine"}, nil)
 	l.settle()
-	l.commit(0, kv.Event{Kind: kv.Published, Name: "mine", Payload: []byte("a")})
+	l.commit(0, store.Event{Kind: store.Published, Name: "mine", Payload: []byte("a")})
 	l.settle()
 	if !errors.Is(l.conn.err, ErrPermission) || !slices.Equal(l.received, []string{"a"}) {
 		t.Errorf("the first subscription has ended with %v, and the second has received %v", l.conn.err, l.received)

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -69,9 +69,9 @@ func (a *Actor) loseMovedChannels(l ring.Layout) {
 
 // isStaleNotification reports whether a keyspace notification precedes a move that is older than all subscriptions. The
 // feeds did not wait for each other at that move, so later events of the key may already have been delivered.
-func (a *Actor) isStaleNotification(c *cursor, e *kv.Event) bool {
+func (a *Actor) isStaleNotification(c *cursor, e *store.Event) bool {
 	l := &a.firstLayout
-	if c.layout >= l.Number || e.Kind != kv.Published {
+	if c.layout >= l.Number || e.Kind != store.Published {
 		return false
 	}
 	// Until a partition has released a move, the keys that stay there still have events under the layout before it.
@@ -80,9 +80,9 @@ func (a *Actor) isStaleNotification(c *cursor, e *kv.Event) bool {
 }
 
 // learnMoves notes the layouts in a batch of changes.
-func (a *Actor) learnMoves(events []kv.Event) {
+func (a *Actor) learnMoves(events []store.Event) {
 	for i := range events {
-		if events[i].Kind != kv.Moved {
+		if events[i].Kind != store.Moved {
 			continue
 		}
 		if l, ok := ring.DecodeLayout(events[i].Payload); ok {

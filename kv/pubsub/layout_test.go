@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -17,15 +17,17 @@ var (
 
 func TestALaggingFeedDeliversNoShardMessageFromBeforeAMove(t *testing.T) {
 	s := newScriptedCluster()
-	s.level = kv.LayoutLevel
+	s.level = store.LayoutLevel
 	c, _ := s.subscribe(time.Second)
 	s.actor.learnLayout(movedBack)
 	c.Subscribe(Shard, []string{"a"}, nil)
 	s.run(time.Second)
 
-	message := kv.Event{Kind: kv.ShardPublished, Name: "a"}
-	mark := func(l ring.Layout) kv.Event { return kv.Event{Kind: kv.OrderEnd, Order: &kv.MessageOrder{Layout: l}} }
-	s.actor.accept(s, s.actor.messages[1], []kv.Event{message, message, mark(movedAway), mark(movedBack), message})
+	message := store.Event{Kind: store.ShardPublished, Name: "a"}
+	mark := func(l ring.Layout) store.Event {
+		return store.Event{Kind: store.OrderEnd, Order: &store.MessageOrder{Layout: l}}
+	}
+	s.actor.accept(s, s.actor.messages[1], []store.Event{message, message, mark(movedAway), mark(movedBack), message})
 	if s.received != 1 || s.lost != nil {
 		t.Errorf("received %d messages and ended with %v, want only the last message", s.received, s.lost)
 	}
@@ -33,13 +35,13 @@ func TestALaggingFeedDeliversNoShardMessageFromBeforeAMove(t *testing.T) {
 
 func TestASharedShardChannelSkipsOldMessagesForItsLaterSubscriber(t *testing.T) {
 	s := newScriptedCluster()
-	s.level = kv.LayoutLevel
+	s.level = store.LayoutLevel
 	for range 2 {
 		s.hub.Open(s).Subscribe(Shard, []string{"a"}, nil)
 		s.run(time.Second)
 		s.actor.learnLayout(movedBack)
 	}
-	s.actor.accept(s, s.actor.messages[1], []kv.Event{{Kind: kv.ShardPublished, Name: "a"}})
+	s.actor.accept(s, s.actor.messages[1], []store.Event{{Kind: store.ShardPublished, Name: "a"}})
 	if s.received != 1 {
 		t.Errorf("%d subscribers received the message, want only the earlier subscriber", s.received)
 	}
@@ -47,7 +49,7 @@ func TestASharedShardChannelSkipsOldMessagesForItsLaterSubscriber(t *testing.T) 
 
 func TestACursorThatStartsBetweenTwoMovesClosesShardSubscribers(t *testing.T) {
 	s := newScriptedCluster()
-	s.level = kv.LayoutLevel
+	s.level = store.LayoutLevel
 	s.hub.Open(s).Subscribe(Shard, []string{"a"}, nil)
 	s.run(time.Second)
 	s.actor.learnLayout(movedBack)
@@ -61,10 +63,10 @@ func TestACursorThatStartsBetweenTwoMovesClosesShardSubscribers(t *testing.T) {
 func TestANewSubscriberGetsNoEventFromBeforeItsKeyMoved(t *testing.T) {
 	for key, want := range map[string]int{"a": 0, "b": 1} {
 		s := newScriptedCluster()
-		s.level, s.layout = kv.StandaloneLevel, [2]ring.Layout{movedAway, movedBack}
+		s.level, s.layout = store.StandaloneLevel, [2]ring.Layout{movedAway, movedBack}
 		s.hub.Open(s).Subscribe(Pattern, []string{"*"}, nil)
 		s.run(time.Second)
-		s.actor.accept(s, s.actor.messages[0], []kv.Event{{Kind: kv.Published, Name: "__keyspace@0__:" + key}})
+		s.actor.accept(s, s.actor.messages[0], []store.Event{{Kind: store.Published, Name: "__keyspace@0__:" + key}})
 		if s.received != want {
 			t.Errorf("received %d events of %q from the lagging partition, want %d", s.received, key, want)
 		}

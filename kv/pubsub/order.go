@@ -7,18 +7,18 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// The feeds of the partitions arrive independently, and a [kv.MessageOrder] says how to merge them. A cursor keeps its
+// The feeds of the partitions arrive independently, and a [store.MessageOrder] says how to merge them. A cursor keeps its
 // batch until every message in it has had its turn, and acknowledges the batch only then.
 //
-// Under an exact selection, [kv.Omitted] events stand for the messages of other channels and for the ends of rounds. They
+// Under an exact selection, [store.Omitted] events stand for the messages of other channels and for the ends of rounds. They
 // never wait, so other traffic cannot hold up a quiet subscriber. Instead, each message waits for the earlier rounds.
 
 // accept takes a batch of messages, and delivers all messages that need not wait any longer.
-func (a *Actor) accept(ctx actors.Context, c *cursor, events []kv.Event) {
+func (a *Actor) accept(ctx actors.Context, c *cursor, events []store.Event) {
 	c.pending, c.pendingSince = events, a.now
 	c.receivers = make([]uint64, 0, len(events))
 	if len(events) == 0 {
@@ -63,11 +63,11 @@ func (a *Actor) fetchBlockers(ctx actors.Context) {
 func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 	e := &c.pending[0]
 	switch {
-	case e.Kind == kv.Omitted:
+	case e.Kind == store.Omitted:
 		a.passRound(c, e.Order)
 	case e.Notification:
 		a.deliver(c, e)
-	case e.Kind != kv.OrderEnd:
+	case e.Kind != store.OrderEnd:
 		c.receivers = append(c.receivers, a.deliver(c, e))
 	case e.Order != nil:
 		c.nextRound = e.Order.Round
@@ -83,7 +83,7 @@ func (a *Actor) deliverNext(ctx actors.Context, c *cursor) {
 }
 
 // passRound notes the end of a round that the feed of c has omitted. The order may be nil.
-func (a *Actor) passRound(c *cursor, order *kv.MessageOrder) {
+func (a *Actor) passRound(c *cursor, order *store.MessageOrder) {
 	if order == nil {
 		return
 	}
@@ -148,7 +148,7 @@ func (a *Actor) eachPredecessor(c *cursor, yield func(*cursor) bool) bool {
 
 // eachEarlierRound yields the cursors that may still have a message of a round that precedes the next event of c.
 func (a *Actor) eachEarlierRound(c *cursor, yield func(*cursor) bool) {
-	if e := &c.pending[0]; e.Kind == kv.Omitted || e.Notification {
+	if e := &c.pending[0]; e.Kind == store.Omitted || e.Notification {
 		return
 	}
 	for p, other := range a.messages {
@@ -162,7 +162,7 @@ func (a *Actor) eachEarlierRound(c *cursor, yield func(*cursor) bool) {
 // isPastRoundsBefore reports whether c is known to have no message of an earlier round left. That also holds if its next
 // message waits for a cursor that is past those rounds: they had locked their partitions before that message was
 // published. Without this rule, the two cursors could wait for each other.
-func (a *Actor) isPastRoundsBefore(c *cursor, round kv.StepID) bool {
+func (a *Actor) isPastRoundsBefore(c *cursor, round store.StepID) bool {
 	for range a.messages {
 		if c == nil || c.state == guessed {
 			break
@@ -181,15 +181,15 @@ func (a *Actor) isPastRoundsBefore(c *cursor, round kv.StepID) bool {
 }
 
 // nextOrder returns what the next event of c waits for, or nil.
-func (c *cursor) nextOrder() *kv.MessageOrder {
-	if len(c.pending) == 0 || c.pending[0].Kind == kv.Omitted {
+func (c *cursor) nextOrder() *store.MessageOrder {
+	if len(c.pending) == 0 || c.pending[0].Kind == store.Omitted {
 		return nil
 	}
 	return c.pending[0].Order
 }
 
 // round returns the earliest round of which c may still have a message.
-func (c *cursor) round() kv.StepID {
+func (c *cursor) round() store.StepID {
 	if order := c.nextOrder(); order != nil && len(order.Partitions) > 0 {
 		return order.Round
 	}
@@ -218,7 +218,7 @@ func (c *cursor) hasDelivered(stamp raft.Stamp) bool {
 }
 
 // hasReached reports whether c has delivered everything that precedes a message of a round.
-func (c *cursor) hasReached(round kv.StepID, rank uint32) bool {
+func (c *cursor) hasReached(round store.StepID, rank uint32) bool {
 	if c.state == guessed {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // The keys that a script reads are known only after it has run, and may have changed by then. So a connection takes a
@@ -44,12 +44,12 @@ func (r *recentChanges) bucket(key string) *Mark {
 
 // note records a batch of changes. It reports false if the batch has an event that may affect keys which it does not
 // name.
-func (r *recentChanges) note(events []kv.Event) (named bool) {
+func (r *recentChanges) note(events []store.Event) (named bool) {
 	if r.buckets == nil {
 		return true
 	}
 	for i := range events {
-		if events[i].Kind != kv.KeyChanged {
+		if events[i].Kind != store.KeyChanged {
 			return false
 		}
 		*r.bucket(events[i].Name) = r.now

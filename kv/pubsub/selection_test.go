@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -81,8 +81,8 @@ func TestBatchOfAnEarlierSelectionIsDiscarded(t *testing.T) {
 func TestSubscriptionWaitsForABatchOfAnEarlierSelection(t *testing.T) {
 	s := newScriptedCluster()
 	s.subscribe(time.Second)
-	order := &kv.MessageOrder{After: []kv.MessagePosition{{Partition: 0, Stamp: 15}}}
-	s.nextBatch(1, wire.FeedBatch{Selection: s.actor.selection.Version, Events: []kv.Event{{Kind: kv.Published, Order: order}}})
+	order := &store.MessageOrder{After: []store.MessagePosition{{Partition: 0, Stamp: 15}}}
+	s.nextBatch(1, wire.FeedBatch{Selection: s.actor.selection.Version, Events: []store.Event{{Kind: store.Published, Order: order}}})
 	outcome := errPending
 	s.hub.Open(s).Subscribe(Pattern, []string{"__keyspace@*"}, func(err error) { outcome = err })
 	s.run(time.Second)

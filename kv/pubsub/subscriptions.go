@@ -3,9 +3,9 @@ package pubsub
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
@@ -125,11 +125,11 @@ func (a *Actor) loseShardSubscribers(partition int, err error) {
 // deliver passes a message to its subscribers, and returns their number. It skips a shard message for a subscriber that
 // subscribed under a later layout. Such a message is older than the subscription, and the messages that follow it may
 // be in a feed that the actor does not follow.
-func (a *Actor) deliver(c *cursor, e *kv.Event) (receivers uint64) {
+func (a *Actor) deliver(c *cursor, e *store.Event) (receivers uint64) {
 	if a.isStaleNotification(c, e) {
 		return 0
 	}
-	if e.Kind != kv.ShardPublished {
+	if e.Kind != store.ShardPublished {
 		return a.deliverToChannel(e.Name, Message{Payload: e.Payload})
 	}
 	sub := a.subscriptions[Shard].byName[e.Name]

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -70,7 +70,7 @@ func (l *linkedFeed) Send(to actors.Ref, m actors.Message) {
 	}
 	switch m := m.(type) {
 	case wire.MapRequest:
-		answer(wire.ClusterMap{Map: ring.Map{Level: kv.ApplicationLevel, Owners: slices.Repeat([][]ring.NodeID{{1}}, linkedPartitions)}})
+		answer(wire.ClusterMap{Map: ring.Map{Level: store.ApplicationLevel, Owners: slices.Repeat([][]ring.NodeID{{1}}, linkedPartitions)}})
 	case message.Request:
 		answer(message.Response{ID: m.ID, Outcome: message.Done})
 	case wire.Follow:
@@ -102,35 +102,35 @@ func (l *linkedFeed) settle() {
 }
 
 // commit adds an entry to a partition's log. The feed gets it at a random later step.
-func (l *linkedFeed) commit(p int, events ...kv.Event) kv.MessagePosition {
+func (l *linkedFeed) commit(p int, events ...store.Event) store.MessagePosition {
 	l.stamp++
-	l.logs[p] = append(l.logs[p], peer.Emitted{Group: wire.Group(p), Stamp: l.stamp, Events: &kv.Events{Messages: events}})
+	l.logs[p] = append(l.logs[p], peer.Emitted{Group: wire.Group(p), Stamp: l.stamp, Events: &store.Events{Messages: events}})
 	l.steps = append(l.steps, func() {
 		l.toFeed(l.logs[p][0])
 		l.logs[p] = l.logs[p][1:]
 	})
-	return kv.MessagePosition{Partition: p, Stamp: uint64(l.stamp)}
+	return store.MessagePosition{Partition: p, Stamp: uint64(l.stamp)}
 }
 
 // publishAtRandom commits commands of one partition and rounds. For each message of the channel "wanted", it returns the
 // connection and the partitions of its command. The payload is the index in that list.
 func (l *linkedFeed) publishAtRandom(commands int) (sequences [][]string) {
-	var published [6][]kv.MessagePosition // by connection
+	var published [6][]store.MessagePosition // by connection
 	for round := range uint64(commands) {
 		connection := l.random.IntN(len(published))
 		partitions := l.random.Perm(linkedPartitions)[:1+l.random.IntN(2)]
 		isRound := len(partitions) > 1
-		order := &kv.MessageOrder{After: kv.MergePositions(slices.Clone(published[connection]))}
+		order := &store.MessageOrder{After: store.MergePositions(slices.Clone(published[connection]))}
 		if isRound {
-			order.Round, order.Partitions = kv.StepID{Epoch: 1, Round: round}, partitions
+			order.Round, order.Partitions = store.StepID{Epoch: 1, Round: round}, partitions
 		}
 		shared := []string{fmt.Sprint("connection ", connection)}
 		for _, p := range partitions {
 			shared = append(shared, fmt.Sprint("partition ", p))
 		}
-		var events [linkedPartitions][]kv.Event
+		var events [linkedPartitions][]store.Event
 		for rank := range 1 + l.random.Uint32N(2) {
-			e := kv.Event{Kind: kv.Published, Name: "other", Rank: rank}
+			e := store.Event{Kind: store.Published, Name: "other", Rank: rank}
 			if isRound || rank == 0 {
 				e.Order = order
 			}
@@ -144,7 +144,7 @@ func (l *linkedFeed) publishAtRandom(commands int) (sequences [][]string) {
 		for _, p := range partitions {
 			hasMessages := len(events[p]) > 0
 			if isRound {
-				events[p] = append(events[p], kv.Event{Kind: kv.OrderEnd, Order: order, Rank: 1<<32 - 1})
+				events[p] = append(events[p], store.Event{Kind: store.OrderEnd, Order: order, Rank: 1<<32 - 1})
 			}
 			at := l.commit(p, events[p]...)
 			if hasMessages {
@@ -204,8 +204,8 @@ func TestThousandsOfTopics(t *testing.T) {
 	l.settle()
 	l.batchBytes = 0
 	l.publishAtRandom(100)
-	l.commit(0, kv.Event{Kind: kv.Published, Name: "channel-1000"}, kv.Event{Kind: kv.Published, Name: "shard"})
-	l.commit(0, kv.Event{Kind: kv.ShardPublished, Name: "news.a"})
+	l.commit(0, store.Event{Kind: store.Published, Name: "channel-1000"}, store.Event{Kind: store.Published, Name: "shard"})
+	l.commit(0, store.Event{Kind: store.ShardPublished, Name: "news.a"})
 	l.settle()
 	if l.batchBytes > 0 {
 		t.Errorf("other channels have caused batches of %d bytes", l.batchBytes)
@@ -213,7 +213,7 @@ func TestThousandsOfTopics(t *testing.T) {
 
 	want := []string{"channel-0", "channel-999", "news.", "a.log"}
 	for _, name := range want {
-		l.commit(0, kv.Event{Kind: kv.Published, Name: name, Payload: []byte(name)})
+		l.commit(0, store.Event{Kind: store.Published, Name: name, Payload: []byte(name)})
 	}
 	l.settle()
 	if !slices.Equal(l.received, want) {

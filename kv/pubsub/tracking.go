@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
@@ -186,10 +186,10 @@ func (t *tracking) flushPrefixes() {
 }
 
 // apply invalidates what a batch of changes in a partition affects.
-func (t *tracking) apply(partition int, events []kv.Event) {
+func (t *tracking) apply(partition int, events []store.Event) {
 	p, from := t.partitions[partition], 0
 	for i, event := range events {
-		if event.Kind == kv.KeyChanged {
+		if event.Kind == store.KeyChanged {
 			if e := p.byKey[event.Name]; e != nil {
 				t.invalidateForOthers(partition, e, event.Writer())
 			}
@@ -197,7 +197,7 @@ func (t *tracking) apply(partition int, events []kv.Event) {
 		}
 		t.broadcast(events[from:i])
 		from = i + 1
-		if event.Kind == kv.Moved { // later changes of its keys may be in other feeds
+		if event.Kind == store.Moved { // later changes of its keys may be in other feeds
 			t.invalidatePartition(partition)
 			continue
 		}
@@ -212,7 +212,7 @@ func (t *tracking) apply(partition int, events []kv.Event) {
 }
 
 // broadcast sends one list of changed keys for each prefix that has any.
-func (t *tracking) broadcast(changes []kv.Event) {
+func (t *tracking) broadcast(changes []store.Event) {
 	for _, prefix := range t.prefixes.list {
 		all := changedKeys(changes, prefix.name, 0)
 		if all == nil {
@@ -231,7 +231,7 @@ func (t *tracking) broadcast(changes []kv.Event) {
 }
 
 // changedKeys returns the distinct keys with a prefix, without those that only the ignored writer has changed.
-func changedKeys(changes []kv.Event, prefix string, ignored uint64) (keys [][]byte) {
+func changedKeys(changes []store.Event, prefix string, ignored uint64) (keys [][]byte) {
 	seen := map[string]bool{}
 	for _, e := range changes {
 		if strings.HasPrefix(e.Name, prefix) && !seen[e.Name] && (ignored == 0 || e.Writer() != ignored) {

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -108,19 +108,19 @@ func (p Plan) reconcile(machine peer.StateMachine, partition int, libraries func
 	var level uint64
 	switch {
 	case libraries.Version() > 0:
-		level = kv.FidelityLevel
+		level = store.FidelityLevel
 	case l.Number > 0:
-		level = kv.LayoutLevel
+		level = store.LayoutLevel
 	}
 	if machine.Summary().Level < level {
-		raise := kv.RaisePartition(level, partition, p.Map.InitialPartitions())
+		raise := store.RaisePartition(level, partition, p.Map.InitialPartitions())
 		machine.Apply(raft.Entry{Kind: raft.Command, Stamp: p.Stamp, Data: raise})
 	}
-	store := node.StoreOf(machine)
+	partitionStore := node.StoreOf(machine)
 	if l.Count > 0 {
-		store.AdoptLayout(l)
+		partitionStore.AdoptLayout(l)
 	}
-	store.AdoptLibraries(libraries)
+	partitionStore.AdoptLibraries(libraries)
 }
 
 // Undo reverts [Apply], and reports whether there was anything to revert. It fails once the node has run in the new

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/snapshot"
@@ -33,9 +33,9 @@ func newSurvivor(t *testing.T) string {
 	var snapshots []raft.Snapshot
 	machine, voters := emptyMachine(0), []raft.ID{1, 2, 3}
 	for i := raft.Index(1); i <= 3; i++ {
-		put := kv.Command{
-			Session: kv.Session{ID: 1, Born: 1, Serial: uint64(i)},
-			Ops:     []kv.Op{{Kind: kv.Put, Key: fmt.Append(nil, i), Value: []byte("value")}},
+		put := store.Command{
+			Session: store.Session{ID: 1, Born: 1, Serial: uint64(i)},
+			Ops:     []store.Op{{Kind: store.Put, Key: fmt.Append(nil, i), Value: []byte("value")}},
 		}
 		e := raft.Entry{Index: i, Term: 1, Stamp: raft.Stamp(i), Kind: raft.Command, Data: put.AppendTo(nil)}
 		s := raft.Snapshot{Index: i, Term: 1, Stamp: e.Stamp, Configuration: raft.Configuration{Voters: voters}}
@@ -140,12 +140,12 @@ func checkApplied(t *testing.T, dir string, p Plan, old Replica, before map[stri
 // term.
 func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 	open := func(born raft.Stamp, term raft.Term) []byte {
-		return kv.Command{Session: kv.Session{ID: uint64(born), Born: uint64(born), Serial: 1}, Ops: []kv.Op{kv.OpenEpochOp(uint64(term))}}.AppendTo(nil)
+		return store.Command{Session: store.Session{ID: uint64(born), Born: uint64(born), Serial: 1}, Ops: []store.Op{store.OpenEpochOp(uint64(term))}}.AppendTo(nil)
 	}
 	dir := t.TempDir()
 	d := must(disk.OpenDirectory(disk.OS{}, dir, oldIdentity, 1<<20))
 	save := raft.Save{Vote: raft.Vote{Term: 9}, Entries: []raft.Entry{
-		{Index: 1, Term: 9, Stamp: 1, Kind: raft.Command, Data: kv.RaiseCommand(kv.KeyspaceLevel)},
+		{Index: 1, Term: 9, Stamp: 1, Kind: raft.Command, Data: store.RaiseCommand(store.KeyspaceLevel)},
 		{Index: 2, Term: 9, Stamp: 2, Kind: raft.Command, Data: open(1, 9)},
 	}}
 	check(errors.Join(d.WriteLog(journal.FirstLog([]journal.Append{{Group: 1, Save: save}})), node.SaveMap(d.Files, mapOf(1, 2, 3)), d.Close()))
@@ -156,8 +156,8 @@ func TestCoordinatorTakesOverAfterRecovery(t *testing.T) {
 	defer recovered.Close()
 	replica, machine, err := must(openSource(recovered, nil)).replay(t.Context(), 0)
 	check(err)
-	reply := must(kv.DecodeReply(machine.Apply(raft.Entry{Stamp: p.Stamp + 1, Kind: raft.Command, Data: open(p.Stamp, replica.Logged.Term+1)})))
-	if len(reply.Results) != 1 || reply.Results[0].Code != kv.OK {
+	reply := must(store.DecodeReply(machine.Apply(raft.Entry{Stamp: p.Stamp + 1, Kind: raft.Command, Data: open(p.Stamp, replica.Logged.Term+1)})))
+	if len(reply.Results) != 1 || reply.Results[0].Code != store.OK {
 		t.Errorf("the first epoch after the recovery is answered %v", reply)
 	}
 }
@@ -261,9 +261,9 @@ func TestRefusals(t *testing.T) {
 			return applying(p)
 		},
 		"this binary supports only level": func(dir string, p Plan) step {
-			store, m := must(disk.Open(dir, oldIdentity)), mapOf(1, 2, 3)
-			m.Level = kv.Level + 1
-			check(errors.Join(node.SaveMap(store.Files(), m), store.Close()))
+			dataDir, m := must(disk.Open(dir, oldIdentity)), mapOf(1, 2, 3)
+			m.Level = store.Level + 1
+			check(errors.Join(node.SaveMap(dataDir.Files(), m), dataDir.Close()))
 			return applying(p)
 		},
 		"treats node 1 as lost": func(string, Plan) step {

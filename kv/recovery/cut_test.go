@@ -11,8 +11,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -21,9 +21,9 @@ import (
 )
 
 // putEntry returns an entry that writes a new key.
-func putEntry(index raft.Index, term raft.Term, op kv.Op) raft.Entry {
+func putEntry(index raft.Index, term raft.Term, op store.Op) raft.Entry {
 	op.Key, op.Value = fmt.Append(nil, index), []byte("value")
-	put := kv.Command{Session: kv.Session{ID: 1, Born: 1, Serial: uint64(index)}, Ops: []kv.Op{op}}
+	put := store.Command{Session: store.Session{ID: 1, Born: 1, Serial: uint64(index)}, Ops: []store.Op{op}}
 	return raft.Entry{Index: index, Term: term, Stamp: raft.Stamp(index), Kind: raft.Command, Data: put.AppendTo(nil)}
 }
 
@@ -45,7 +45,7 @@ func survivorWithLog(t *testing.T, id int, log string) string {
 			save.Snapshot.Configuration.Voters = []raft.ID{1, 2, 3}
 			check(snapshot.WriteFile(d.Files, 1, save.Snapshot, 1, machine.Capture().Next))
 		default:
-			last = putEntry(last.Index+1, save.Vote.Term, kv.Op{Kind: kv.Put})
+			last = putEntry(last.Index+1, save.Vote.Term, store.Op{Kind: store.Put})
 			machine.Apply(last)
 			if letter == 'P' {
 				last.Stamp--
@@ -176,11 +176,11 @@ func TestPanicInExpiryRecurs(t *testing.T) {
 	const last, now = 9, raft.Stamp(time.Minute)
 	for culprit := raft.Index(2); culprit < last; culprit++ {
 		h := history{empty: newBuggyStore}
-		h.log.Entries = []raft.Entry{{Index: 1, Term: 1, Stamp: 1, Kind: raft.Command, Data: kv.RaiseCommand(kv.Level)}}
+		h.log.Entries = []raft.Entry{{Index: 1, Term: 1, Stamp: 1, Kind: raft.Command, Data: store.RaiseCommand(store.Level)}}
 		for i := raft.Index(2); i < last; i++ {
-			op := kv.Op{Kind: kv.Put}
+			op := store.Op{Kind: store.Put}
 			if i == culprit {
-				op = kv.Op{Kind: kv.PutExpiring, TTL: 10}
+				op = store.Op{Kind: store.PutExpiring, TTL: 10}
 			}
 			h.log.Entries = append(h.log.Entries, putEntry(i, 1, op))
 		}

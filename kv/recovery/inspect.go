@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/panics"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -194,9 +194,9 @@ func (s *source) report(ctx context.Context) (r Report, err error) {
 		r.Replicas = append(r.Replicas, replica)
 	}
 	r.Libraries = s.libraries
-	if level := max(r.Sealed.Level, r.Replayed.Level); level > kv.Level { // the replay has skipped commands that this binary does not support
+	if level := max(r.Sealed.Level, r.Replayed.Level); level > store.Level { // the replay has skipped commands that this binary does not support
 		return Report{}, fmt.Errorf("the cluster is at feature level %d, but this binary supports only level %d: use the release that the "+
-			"nodes ran", level, kv.Level)
+			"nodes ran", level, store.Level)
 	}
 	return r, nil
 }
@@ -243,5 +243,5 @@ func emptyMachine(p int) peer.StateMachine {
 	if p == ring.Directory {
 		return node.NewDirectory(ring.Map{})
 	}
-	return node.NewMachine(time.Duration(kv.SessionTTL))
+	return node.NewMachine(time.Duration(store.SessionTTL))
 }

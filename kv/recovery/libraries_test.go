@@ -9,12 +9,12 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -44,25 +44,25 @@ func logOfRounds(partition int, log string) (save raft.Save) {
 		index := raft.Index(len(save.Entries) + 1)
 		save.Entries = append(save.Entries, raft.Entry{Index: index, Term: save.Vote.Term, Stamp: raft.Stamp(index), Kind: raft.Command, Data: data})
 	}
-	run := func(ops ...kv.Op) {
-		add(kv.Command{Session: kv.Session{ID: 1, Born: 1, Serial: uint64(len(save.Entries))}, Ops: ops, Large: true}.AppendTo(nil))
+	run := func(ops ...store.Op) {
+		add(store.Command{Session: store.Session{ID: 1, Born: 1, Serial: uint64(len(save.Entries))}, Ops: ops, Large: true}.AppendTo(nil))
 	}
-	add(kv.RaisePartition(kv.Level, partition, libraryPartitions))
-	run(kv.OpenEpochOp(1))
-	var id kv.StepID
+	add(store.RaisePartition(store.Level, partition, libraryPartitions))
+	run(store.OpenEpochOp(1))
+	var id store.StepID
 	for _, letter := range log {
 		switch letter {
 		case '|':
 			save.Vote.Term++
 		case 'd':
-			run(kv.Decision{Epoch: epoch, Steps: []kv.CommittedStep{{ID: id}, {Partition: 1, ID: id}, {Partition: 2, ID: id}}}.Op())
+			run(store.Decision{Epoch: epoch, Steps: []store.CommittedStep{{ID: id}, {Partition: 1, ID: id}, {Partition: 2, ID: id}}}.Op())
 		case 'r':
-			run(kv.StepHeader{ID: kv.StepID{Epoch: epoch, Round: id.Round + 1}, Committed: id}.Op(kv.Step))
+			run(store.StepHeader{ID: store.StepID{Epoch: epoch, Round: id.Round + 1}, Committed: id}.Op(store.Step))
 		default:
 			libraries := librariesOf(uint64(letter - '0'))
-			id = kv.StepID{Epoch: epoch, Round: 2 * libraries.Version()}
+			id = store.StepID{Epoch: epoch, Round: 2 * libraries.Version()}
 			key := fmt.Appendf(nil, "{%s}%c", []string{"b", "c", "a"}[partition], letter)
-			run(kv.StepHeader{ID: id}.Op(kv.Step), kv.Op{Kind: kv.SetLibraries, Args: [][]byte{libraries.Encode()}}, kv.Op{Kind: kv.Put, Key: key})
+			run(store.StepHeader{ID: id}.Op(store.Step), store.Op{Kind: store.SetLibraries, Args: [][]byte{libraries.Encode()}}, store.Op{Kind: store.Put, Key: key})
 		}
 	}
 	return save
@@ -90,17 +90,17 @@ func survivorWithRounds(t *testing.T, id int, logs string) string {
 func settledStores(t *testing.T, dir string) string {
 	d := must(disk.OpenOffline(unsynced{}, dir))
 	defer d.Close()
-	committed := make([]kv.StepID, libraryPartitions)
+	committed := make([]store.StepID, libraryPartitions)
 	var stores []string
 	for p := range libraryPartitions {
 		_, machine, err := must(openSource(d, nil)).replay(t.Context(), p)
 		check(err)
-		store := node.StoreOf(machine)
+		state := node.StoreOf(machine)
 		if p == 0 {
-			copy(committed, store.CommittedSteps())
+			copy(committed, state.CommittedSteps())
 		}
-		store.Settle(committed[p])
-		libraries := store.Libraries()
+		state.Settle(committed[p])
+		libraries := state.Libraries()
 		if want := librariesOf(libraries.Version()); libraries.Digest() != want.Digest() {
 			t.Errorf("partition %d has the texts %q", p, libraries.Texts())
 		}

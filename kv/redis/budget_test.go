@@ -8,15 +8,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // largeReplica returns a replica with collections of n elements, a few long elements, and strings of up to longMiB MiB.
 func largeReplica(t testing.TB, n, longMiB int) *replica {
 	r := newReplica(t)
 	must := func(args [][]byte) {
-		if result := r.run(kv.DoOp(args)); result.Code != kv.OK {
+		if result := r.run(store.DoOp(args)); result.Code != store.OK {
 			t.Fatalf("%s: %s", args[0], result.Value)
 		}
 	}
@@ -82,11 +82,11 @@ func TestExtremesAreRefusedBeforeTheWork(t *testing.T) {
 
 func TestCopiesCostTheirSize(t *testing.T) {
 	r := largeReplica(t, 0, 0)
-	var ops []kv.Op
+	var ops []store.Op
 	for i := range 300 {
-		ops = append(ops, kv.DoOp(split(fmt.Sprint("COPY wide ", i))))
+		ops = append(ops, store.DoOp(split(fmt.Sprint("COPY wide ", i))))
 	}
-	if results := r.apply(ops...); results[250].Code != kv.OK || results[256].Code != kv.TooLarge {
+	if results := r.apply(ops...); results[250].Code != store.OK || results[256].Code != store.TooLarge {
 		t.Errorf("copies of 1 MiB: number 250 is %v, number 256 is %v", results[250], results[256])
 	}
 	if got := r.do("SCARD 256"); got != ":0" {
@@ -99,7 +99,7 @@ func TestStreamWorkIsCharged(t *testing.T) {
 	r := newReplica(t)
 	r.do("XGROUP CREATE s g 0 MKSTREAM")
 	for range blocks / 20 {
-		r.apply(slices.Repeat([]kv.Op{kv.DoOp(split("XADD s * f v"))}, 20*100)...)
+		r.apply(slices.Repeat([]store.Op{store.DoOp(split("XADD s * f v"))}, 20*100)...)
 	}
 	for _, c := range []struct {
 		command string
@@ -108,7 +108,7 @@ func TestStreamWorkIsCharged(t *testing.T) {
 		{"XREVRANGE s + -", 100 * blocks}, {"XREADGROUP GROUP g c STREAMS s >", 100 * blocks}, {"XPENDING s g IDLE 999 - + 1", 100 * blocks},
 		{"XGROUP DELCONSUMER s g c", 100 * blocks}, {"XTRIM s MAXLEN 0", 2 * blocks},
 	} {
-		if result := r.run(kv.DoOp(split(c.command))); result.Code != kv.OK || result.Steps < c.least {
+		if result := r.run(store.DoOp(split(c.command))); result.Code != store.OK || result.Steps < c.least {
 			t.Errorf("%s ended %v after %d steps", c.command, result.Code, result.Steps)
 		}
 	}
@@ -122,7 +122,7 @@ func TestBulkCommandsFitTheBudget(t *testing.T) {
 		for i := range n {
 			args = append(args, fmt.Append(nil, i))
 		}
-		if result := r.run(kv.DoOp(args)); result.Code != kv.OK {
+		if result := r.run(store.DoOp(args)); result.Code != store.OK {
 			t.Errorf("%s with %d arguments: %s", command, n, result.Value)
 		}
 	}
@@ -169,17 +169,17 @@ func BenchmarkBudget(b *testing.B) {
 		"GEOSEARCH zset FROMMEMBER 0 BYRADIUS 1000 m ASC", "GEOPOS zset" + many("%"),
 	} {
 		b.Run(fmt.Sprintf("%.24s", command), func(b *testing.B) {
-			ops, template := []kv.Op{{Kind: kv.Begin}}, split(command)
-			for len(ops) < kv.MaxOps-1 {
+			ops, template := []store.Op{{Kind: store.Begin}}, split(command)
+			for len(ops) < store.MaxOps-1 {
 				args := slices.Clone(template)
 				for i, arg := range args {
 					if prefix, ok := strings.CutSuffix(string(arg), "%"); ok {
 						args[i] = fmt.Append([]byte(prefix), random.IntN(elements))
 					}
 				}
-				ops = append(ops, kv.DoOp(args))
+				ops = append(ops, store.DoOp(args))
 			}
-			ops = append(ops, kv.Op{Kind: kv.Require, Key: []byte("absent"), Version: 1})
+			ops = append(ops, store.Op{Kind: store.Require, Key: []byte("absent"), Version: 1})
 			steps := r.store.Steps()
 			for b.Loop() {
 				r.apply(ops...)

@@ -69,7 +69,7 @@ const (
 	// Short commands have a reply of a few bytes per argument, and their work is proportional to their arguments. They
 	// may therefore share a log entry with the commands of other clients.
 	Short
-	// Typed commands are logged as typed operations, which kv.Translation makes from their arguments.
+	// Typed commands are logged as typed operations, which store.Translation makes from their arguments.
 	Typed
 	// Splittable commands may have keys in several partitions, each of which does its part.
 	Splittable

@@ -1,5 +1,5 @@
 // Package redis holds the table of all Redis data commands, and implements the commands that replicas evaluate on a
-// [Keyspace]. The others are [Typed]: package kv translates them into typed operations.
+// [Keyspace]. The others are [Typed]: package store translates them into typed operations.
 //
 // A command's reply, effect and cost depend only on its arguments, the keyspace and the [Env]. They are part of the log
 // format, so adding a command or changing any of the three needs a new feature level. The wording of errors is the

@@ -16,10 +16,10 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/rdb"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 const footerBytes = 10
@@ -52,20 +52,20 @@ func withChecksum(b []byte) []byte {
 // payloadOf returns a payload: the value, RDB version 12 and a checksum.
 func payloadOf(value ...[]byte) []byte { return withChecksum(append(slices.Concat(value...), 12, 0)) }
 
-func restoreOp(key string, payload []byte, options ...[]byte) kv.Op {
-	return kv.DoOp(append(split("RESTORE "+key+" 0"), append([][]byte{payload}, options...)...))
+func restoreOp(key string, payload []byte, options ...[]byte) store.Op {
+	return store.DoOp(append(split("RESTORE "+key+" 0"), append([][]byte{payload}, options...)...))
 }
 
 func (r *replica) dump(key string) []byte {
-	encoded := r.run(kv.DoOp(split("DUMP " + key))).Value
+	encoded := r.run(store.DoOp(split("DUMP " + key))).Value
 	return encoded[bytes.IndexByte(encoded, '\n')+1 : len(encoded)-2]
 }
 
 // applyLarge runs operations as a large command, as a router sends RESTORE.
-func (r *replica) applyLarge(ops ...kv.Op) []kv.Result {
+func (r *replica) applyLarge(ops ...store.Op) []store.Result {
 	r.stamp, r.serial = r.stamp+1, r.serial+1
-	session := kv.Session{ID: 1, Born: startTime, Serial: r.serial, Acked: r.serial - 1}
-	return r.results(ops, r.store.Apply(r.stamp, kv.Command{Session: session, Ops: ops, Large: true}.AppendTo(nil)))
+	session := store.Session{ID: 1, Born: startTime, Serial: r.serial, Acked: r.serial - 1}
+	return r.results(ops, r.store.Apply(r.stamp, store.Command{Session: session, Ops: ops, Large: true}.AppendTo(nil)))
 }
 
 func TestRestoreAcceptsRealPayloads(t *testing.T) {
@@ -75,7 +75,7 @@ func TestRestoreAcceptsRealPayloads(t *testing.T) {
 	}
 	for i, p := range realPayloads() {
 		key := strconv.Itoa(i)
-		if result := r.run(restoreOp(key, p.payload)); result.Code != kv.OK {
+		if result := r.run(restoreOp(key, p.payload)); result.Code != store.OK {
 			t.Fatalf("%s of %s: %s", p.key, p.server, result.Value)
 		}
 		if item, _ := rdb.ReadPayload(p.payload, rdb.Meter{}); !bytes.Equal(r.dump(key), rdb.Payload(item.Value)) {
@@ -87,7 +87,7 @@ func TestRestoreAcceptsRealPayloads(t *testing.T) {
 
 // The payloads and step counts of feature level 8 are part of the log format.
 func TestLevel8ReplaysAsReleased(t *testing.T) {
-	r := newReplicaAt(t, kv.MigrationLevel)
+	r := newReplicaAt(t, store.MigrationLevel)
 	for _, command := range []string{
 		"MSET string value", "RPUSH list a b", "SADD set a b c", "ZADD zset 1.5 a -inf b", "HSET hash a 1 b 2", "HSET fields a 1 b 2",
 		"HEXPIRE fields 100 FIELDS 1 a", "XADD stream 1-1 a b", "XADD stream 2-1 c d", "XGROUP CREATE stream g 0",
@@ -97,7 +97,7 @@ func TestLevel8ReplaysAsReleased(t *testing.T) {
 	}
 	var all []byte
 	for key := range strings.FieldsSeq("string list set zset hash fields stream") {
-		dumped, restored := r.apply(kv.DoOp(split("DUMP " + key)))[0], r.run(restoreOp(key+"2", r.dump(key)))
+		dumped, restored := r.apply(store.DoOp(split("DUMP " + key)))[0], r.run(restoreOp(key+"2", r.dump(key)))
 		all = fmt.Appendln(all, dumped.Value, dumped.Steps, restored.Value, restored.Steps)
 	}
 	if sum := crc32.ChecksumIEEE(all); sum != 0x5c530372 {
@@ -114,19 +114,19 @@ func TestPayloadsOfRedis810NeedTheirLevel(t *testing.T) {
 		version byte
 		want    string
 	}{
-		{kv.StandaloneLevel, text, 14, "+OK"},
-		{kv.StandaloneLevel, text, 15, "version or checksum"},
-		{kv.StandaloneLevel, hashWithTemplate, 14, "Bad data format"},
-		{kv.AvailabilityLevel, text, 15, "+OK"},
-		{kv.AvailabilityLevel, hashWithTemplate, 15, "+OK"},
-		{kv.AvailabilityLevel, text, 16, "version or checksum"},
+		{store.StandaloneLevel, text, 14, "+OK"},
+		{store.StandaloneLevel, text, 15, "version or checksum"},
+		{store.StandaloneLevel, hashWithTemplate, 14, "Bad data format"},
+		{store.AvailabilityLevel, text, 15, "+OK"},
+		{store.AvailabilityLevel, hashWithTemplate, 15, "+OK"},
+		{store.AvailabilityLevel, text, 16, "version or checksum"},
 	} {
 		r := newReplicaAt(t, c.level)
 		got := r.run(restoreOp("k", withChecksum(append([]byte(c.value), c.version, 0))))
 		if !strings.Contains(string(got.Value), c.want) {
 			t.Errorf("%q of version %d at level %d: %q, want %s", c.value, c.version, c.level, got.Value, c.want)
 		}
-		if c.value == hashWithTemplate && got.Code == kv.OK && r.do("HGETALL k") != "[a x bb y]" {
+		if c.value == hashWithTemplate && got.Code == store.OK && r.do("HGETALL k") != "[a x bb y]" {
 			t.Errorf("the hash is %s", r.do("HGETALL k"))
 		}
 	}
@@ -216,17 +216,17 @@ func TestRestoreKeepsTheLimitsOfALargeCommand(t *testing.T) {
 		}
 	}
 	r.do("COPY k other")
-	if results := r.apply(kv.DoOp(split("DUMP k")), kv.DoOp(split("DUMP other"))); results[0].Code != kv.OK || results[1].Code != kv.TooLarge {
+	if results := r.apply(store.DoOp(split("DUMP k")), store.DoOp(split("DUMP other"))); results[0].Code != store.OK || results[1].Code != store.TooLarge {
 		t.Errorf("two payloads of 10 MiB in a reply of 18 MiB: %v and %v", results[0].Code, results[1].Code)
 	}
 }
 
 func TestRestoreWaitsForItsLevel(t *testing.T) {
-	s := kv.New()
-	s.Apply(startTime, kv.RaiseCommand(kv.MigrationLevel-1))
-	for _, op := range []kv.Op{restoreOp("k", nil), kv.DoOp(split("DUMP k"))} {
-		command := kv.Command{Session: kv.Session{ID: 1, Born: startTime, Serial: 1}, Ops: []kv.Op{op}}
-		if command.Level() != kv.MigrationLevel || !s.Premature(command.AppendTo(nil)) {
+	s := store.New()
+	s.Apply(startTime, store.RaiseCommand(store.MigrationLevel-1))
+	for _, op := range []store.Op{restoreOp("k", nil), store.DoOp(split("DUMP k"))} {
+		command := store.Command{Session: store.Session{ID: 1, Born: startTime, Serial: 1}, Ops: []store.Op{op}}
+		if command.Level() != store.MigrationLevel || !s.Premature(command.AppendTo(nil)) {
 			t.Errorf("%s needs level %d", op.Args[0], command.Level())
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // FuzzCommands runs random commands of every kind on two replicas, one of which is regularly restored from a snapshot.
@@ -26,8 +26,8 @@ func FuzzCommands(f *testing.F) {
 		r, twin := newReplica(t), newReplica(t)
 		for range 10 {
 			for _, args := range g.refill() {
-				r.apply(kv.DoOp(args))
-				twin.apply(kv.DoOp(args))
+				r.apply(store.DoOp(args))
+				twin.apply(store.DoOp(args))
 			}
 			for _, i := range g.Perm(len(redis.Commands())) {
 				if g.IntN(50) == 0 {
@@ -37,7 +37,7 @@ func FuzzCommands(f *testing.F) {
 				twin.stamp = r.stamp
 				r.apply()
 				twin.apply()
-				op := kv.DoOp(g.command(redis.Commands()[i]))
+				op := store.DoOp(g.command(redis.Commands()[i]))
 				op.RESP3 = g.IntN(2) == 0
 				got, steps := applyChecked(r, op)
 				if again, twinSteps := applyChecked(twin, op); !bytes.Equal(got, again) || steps != twinSteps {
@@ -52,20 +52,20 @@ func FuzzCommands(f *testing.F) {
 }
 
 // applyChecked applies a command, and checks its behavior against its row in the command table.
-func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
+func applyChecked(r *replica, op store.Op) (reply []byte, steps uint64) {
 	row := redis.Lookup(op.Args)
-	var probes []kv.Op
+	var probes []store.Op
 	for _, key := range fuzzKeys {
-		probes = append(probes, kv.Op{Kind: kv.Exists, Key: []byte(key)})
+		probes = append(probes, store.Op{Kind: store.Exists, Key: []byte(key)})
 	}
 	steps = r.store.Steps()
-	results := r.apply(slices.Concat(probes, []kv.Op{op}, probes)...)
+	results := r.apply(slices.Concat(probes, []store.Op{op}, probes)...)
 	steps = r.store.Steps() - steps
 	before, result, after := results, results[len(probes)], results[len(probes)+1:]
 
 	for i, probe := range probes {
 		named := slices.ContainsFunc(slices.Collect(op.Keys()), func(key []byte) bool { return bytes.Equal(key, probe.Key) })
-		if before[i].Version != after[i].Version && !(named && row.Is(redis.Write) && result.Code == kv.OK) {
+		if before[i].Version != after[i].Version && !(named && row.Is(redis.Write) && result.Code == store.OK) {
 			r.t.Fatalf("%q ended %v and has changed %s", op.Args, result.Code, probe.Key)
 		}
 	}
@@ -75,7 +75,7 @@ func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 		r.t.Fatalf("%q is not short: %.200s in %d steps", op.Args, text, steps)
 	}
 	null := slices.Contains([]string{"_\r\n", "$-1\r\n", "*-1\r\n"}, string(result.Value))
-	if (result.Code == kv.Absent) != (null && row.Blocks(op.Args)) {
+	if (result.Code == store.Absent) != (null && row.Blocks(op.Args)) {
 		r.t.Fatalf("%q ended %v with %s", op.Args, result.Code, text)
 	}
 	// Wait has no clock, so it cannot detect a deadline that overflows, and may report a later error instead.
@@ -87,8 +87,8 @@ func applyChecked(r *replica, op kv.Op) (reply []byte, steps uint64) {
 	return result.Value, steps
 }
 
-func restore(t *testing.T, s *kv.Store, pieceBytes int) *kv.Store {
-	snapshot, loader := s.Snapshot(), kv.NewLoader()
+func restore(t *testing.T, s *store.Store, pieceBytes int) *store.Store {
+	snapshot, loader := s.Snapshot(), store.NewLoader()
 	defer snapshot.Close()
 	for more := true; more; {
 		var piece []byte
@@ -111,10 +111,10 @@ rows:
 	for _, row := range redis.Commands() {
 		r := newReplica(t)
 		for _, args := range g.refill() {
-			r.apply(kv.DoOp(args))
+			r.apply(store.DoOp(args))
 		}
 		for range 200 {
-			if r.run(kv.DoOp(g.command(row))).Code == kv.OK {
+			if r.run(store.DoOp(g.command(row))).Code == store.OK {
 				continue rows
 			}
 		}

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // hashModel holds hashes from which expired fields disappear at once.
@@ -114,8 +114,8 @@ func TestFieldsExpireAsInAModel(t *testing.T) {
 		t.Skip("short: runs 3,000 random steps")
 	}
 	g, m, r := rand.New(rand.NewPCG(1, 1)), hashModel{"a": {}, "b": {}}, newReplica(t)
-	var snapshot *kv.Snapshot
-	var loader *kv.Loader
+	var snapshot *store.Snapshot
+	var loader *store.Loader
 	var digest uint64
 	var memory, hidden, restored int
 	for i := range 3000 {
@@ -123,22 +123,22 @@ func TestFieldsExpireAsInAModel(t *testing.T) {
 		now := r.stamp / uint64(time.Millisecond)
 		m.expire(now)
 		if g.IntN(5) == 0 {
-			ops := []kv.Op{{Kind: kv.Begin, Key: []byte("a")}}
+			ops := []store.Op{{Kind: store.Begin, Key: []byte("a")}}
 			for range 3 {
 				command, _ := hashModel{"a": {}, "b": {}}.draw(g, now)
-				ops = append(ops, kv.DoOp(split(command)))
+				ops = append(ops, store.DoOp(split(command)))
 			}
-			r.apply(append(ops, kv.Op{Kind: kv.Require, Key: []byte("absent"), Version: 1})...)
+			r.apply(append(ops, store.Op{Kind: store.Require, Key: []byte("absent"), Version: 1})...)
 		}
 		command, want := m.draw(g, now)
-		if got := sortedReply(r.apply(kv.DoOp(split(command)))[0].Value); got != want {
+		if got := sortedReply(r.apply(store.DoOp(split(command)))[0].Value); got != want {
 			t.Fatalf("step %d: %.100s\n got %.300s\nwant %.300s", i, command, got, want)
 		}
 		if r.store.Due() == 1 {
 			hidden++
 		}
 		if snapshot == nil {
-			snapshot, loader, digest, memory = r.store.Snapshot(), kv.NewLoader(), r.store.Digest(), r.store.MemoryBytes()
+			snapshot, loader, digest, memory = r.store.Snapshot(), store.NewLoader(), r.store.Digest(), r.store.MemoryBytes()
 		}
 		piece, more := snapshot.Next(1000)
 		if err := loader.Add(piece); err != nil {
@@ -176,7 +176,7 @@ func expiringHash(t *testing.T, n int) *replica {
 
 func TestExpiredFieldsLeaveMemory(t *testing.T) {
 	r, entries := expiringHash(t, 3000), 0
-	if size := r.run(kv.Op{Kind: kv.Size}); size.Number != 1 || size.Expiring != 0 {
+	if size := r.run(store.Op{Kind: store.Size}); size.Number != 1 || size.Expiring != 0 {
 		t.Errorf("%d keys, of which %d expire", size.Number, size.Expiring)
 	}
 	for r.stamp += uint64(2 * time.Second); r.store.Due() != 0; entries++ {
@@ -190,12 +190,12 @@ func TestExpiredFieldsLeaveMemory(t *testing.T) {
 func TestWatchNoticesAFieldThatIsOnlyHidden(t *testing.T) {
 	r := expiringHash(t, 100)
 	r.do("COPY h a") // log entries remove the expired fields of this key first
-	watch := []kv.Op{{Kind: kv.Begin, Key: []byte("h")}, {Kind: kv.Require, Key: []byte("h"), Version: r.version([]byte("h"))}}
-	if code := r.apply(watch...)[1].Code; code != kv.OK {
+	watch := []store.Op{{Kind: store.Begin, Key: []byte("h")}, {Kind: store.Require, Key: []byte("h"), Version: r.version([]byte("h"))}}
+	if code := r.apply(watch...)[1].Code; code != store.OK {
 		t.Errorf("before the fields expire: %v", code)
 	}
 	r.stamp += uint64(2 * time.Second)
-	if result := r.apply(watch...)[1]; result.Code != kv.Mismatch || result.Version != watch[1].Version {
+	if result := r.apply(watch...)[1]; result.Code != store.Mismatch || result.Version != watch[1].Version {
 		t.Errorf("afterwards: %v", result)
 	}
 }
@@ -203,7 +203,7 @@ func TestWatchNoticesAFieldThatIsOnlyHidden(t *testing.T) {
 func TestReadsWaitForTheLogToExpireAField(t *testing.T) {
 	r := expiringHash(t, 100)
 	r.do("HEXPIRE h 3 FIELDS 1 0")
-	query := kv.Command{Ops: []kv.Op{kv.DoOp(split("HLEN h"))}}.AppendTo(nil)
+	query := store.Command{Ops: []store.Op{store.DoOp(split("HLEN h"))}}.AppendTo(nil)
 	for _, c := range []struct {
 		log, read time.Duration
 		answered  bool
@@ -217,17 +217,17 @@ func TestReadsWaitForTheLogToExpireAField(t *testing.T) {
 }
 
 func TestNewOptionsWaitForTheirLevel(t *testing.T) {
-	r := &replica{t: t, store: kv.New(), stamp: startTime}
-	r.store.Apply(r.stamp, kv.RaiseCommand(kv.ApplicationLevel-1))
+	r := &replica{t: t, store: store.New(), stamp: startTime}
+	r.store.Apply(r.stamp, store.RaiseCommand(store.ApplicationLevel-1))
 	r.do("HSET h a 1")
 	// Earlier releases logged the first command inside transactions, and refused the second.
-	if got := format(t, r.apply(kv.DoOp(split("HSCAN h 0 NOVALUES")))[0].Value); got != "-ERR syntax error" {
+	if got := format(t, r.apply(store.DoOp(split("HSCAN h 0 NOVALUES")))[0].Value); got != "-ERR syntax error" {
 		t.Errorf("HSCAN NOVALUES is replayed as %s", got)
 	}
 	for command, want := range map[string]uint64{
-		"ZRANK z a WITHSCORE": kv.ApplicationLevel, "ZRANK z a": kv.TypesLevel, "HTTL h FIELDS 1 a": kv.ApplicationLevel,
+		"ZRANK z a WITHSCORE": store.ApplicationLevel, "ZRANK z a": store.TypesLevel, "HTTL h FIELDS 1 a": store.ApplicationLevel,
 	} {
-		if got := (kv.Command{Ops: []kv.Op{kv.DoOp(split(command))}}).Level(); got != want {
+		if got := (store.Command{Ops: []store.Op{store.DoOp(split(command))}}).Level(); got != want {
 			t.Errorf("%s needs level %d, want %d", command, got, want)
 		}
 	}

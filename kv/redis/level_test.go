@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // releasedLists has the checksum of the list of each released level that has one. No flag rewrites the lists, because
@@ -193,22 +193,22 @@ func checkOption(t *testing.T, row *redis.Command, f form, keyword string) {
 	}
 }
 
-var caller = kv.NewScript([]byte("redis.call(unpack(ARGV)) return 1"))
+var caller = store.NewScript([]byte("redis.call(unpack(ARGV)) return 1"))
 
 // succeeds runs a command, and reports whether it was admitted and returned no error. It uses a script if the level has
 // scripts, because only then do replicas parse the options of typed commands.
 func succeeds(r *replica, args [][]byte) bool {
-	ops := []kv.Op{caller.Op(args, 0, false)}
+	ops := []store.Op{caller.Op(args, 0, false)}
 	if r.store.Level() < level.Application {
-		var translation kv.Translation
+		var translation store.Translation
 		if translation.Translate(redis.Find(args), args, false) != "" {
 			return false
 		}
 		ops = translation.Ops
 	}
-	if (kv.Command{Ops: ops}).Level() > r.store.Level() {
+	if (store.Command{Ops: ops}).Level() > r.store.Level() {
 		return false
 	}
 	result := r.apply(ops...)[0]
-	return result.Code == kv.OK && !bytes.HasPrefix(result.Value, []byte("-"))
+	return result.Code == store.OK && !bytes.HasPrefix(result.Value, []byte("-"))
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -20,15 +20,15 @@ type partitions struct {
 
 const programTime = 1_000_000_000_000
 
-func (ps *partitions) Run(partition int, o *kv.Op, _ kv.Need) kv.Result {
+func (ps *partitions) Run(partition int, o *store.Op, _ store.Need) store.Result {
 	ps.rounds++
-	r, step := ps.replicas[partition], kv.StepHeader{ID: kv.StepID{Epoch: 1, Round: ps.rounds, Attempt: 1}, Time: programTime}
-	result := r.apply(step.Op(kv.Step), *o)[1]
-	r.apply(kv.StepHeader{ID: kv.StepID{Epoch: 1, Round: ps.rounds + 1}, Committed: step.ID}.Op(kv.Step))
+	r, step := ps.replicas[partition], store.StepHeader{ID: store.StepID{Epoch: 1, Round: ps.rounds, Attempt: 1}, Time: programTime}
+	result := r.apply(step.Op(store.Step), *o)[1]
+	r.apply(store.StepHeader{ID: store.StepID{Epoch: 1, Round: ps.rounds + 1}, Committed: step.ID}.Op(store.Step))
 	return result
 }
 
-func (ps *partitions) run(t *testing.T, op kv.Op) kv.Result {
+func (ps *partitions) run(t *testing.T, op store.Op) store.Result {
 	result, outcome := runProgram(t, len(ps.replicas), ps, op)
 	if outcome.Undone {
 		t.Fatalf("%q was undone", op.Args)
@@ -36,13 +36,13 @@ func (ps *partitions) run(t *testing.T, op kv.Op) kv.Result {
 	return result
 }
 
-func runProgram(t *testing.T, partitions int, participants kv.Participants, op kv.Op) (kv.Result, kv.PartOutcome) {
-	program, command := kv.NewProgram(partitions, participants, nil), &kv.Command{Ops: []kv.Op{op}, Large: true}
-	command.Scripts = kv.ScriptTexts(command.Ops, true)
+func runProgram(t *testing.T, partitions int, participants store.Participants, op store.Op) (store.Result, store.PartOutcome) {
+	program, command := store.NewProgram(partitions, participants, nil), &store.Command{Ops: []store.Op{op}, Large: true}
+	command.Scripts = store.ScriptTexts(command.Ops, true)
 	program.BeginAttempt(programTime, true)
 	program.BeginCall(command, 1)
 	outcome := program.RunPart(command.Ops)
-	reply, err := kv.DecodeReply(program.EndCall(1, true))
+	reply, err := store.DecodeReply(program.EndCall(1, true))
 	if bug := program.Bug(); err != nil || bug != nil {
 		t.Fatalf("%.200q: %v, %v", op.Args, err, bug)
 	}
@@ -53,17 +53,17 @@ func runProgram(t *testing.T, partitions int, participants kv.Participants, op k
 // nothing.
 type firstAttempt struct {
 	*partitions
-	steps map[int][]kv.Op
+	steps map[int][]store.Op
 }
 
-func (a firstAttempt) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
+func (a firstAttempt) Run(partition int, o *store.Op, need store.Need) store.Result {
 	a.steps[partition] = append(a.steps[partition], *o)
-	if need != kv.Needed {
-		return kv.Guess(o)
+	if need != store.Needed {
+		return store.Guess(o)
 	}
-	ops := append([]kv.Op{kv.StepHeader{Time: programTime}.Op(kv.Try)}, a.steps[partition]...)
+	ops := append([]store.Op{store.StepHeader{Time: programTime}.Op(store.Try)}, a.steps[partition]...)
 	r := a.replicas[partition]
-	return r.results(ops, r.store.Read(kv.Command{Ops: ops, Large: true}.AppendTo(nil)))[len(ops)-1]
+	return r.results(ops, r.store.Read(store.Command{Ops: ops, Large: true}.AppendTo(nil)))[len(ops)-1]
 }
 
 func newPartitions(t *testing.T, n int) *partitions {
@@ -76,8 +76,8 @@ func newPartitions(t *testing.T, n int) *partitions {
 
 // compare runs an operation with one partition and with many, and compares the replies and the keys. With many
 // partitions, a [firstAttempt] runs first.
-func compare(t *testing.T, one, many *partitions, op kv.Op, keys iter.Seq[[]byte]) {
-	runProgram(t, len(many.replicas), firstAttempt{many, map[int][]kv.Op{}}, op)
+func compare(t *testing.T, one, many *partitions, op store.Op, keys iter.Seq[[]byte]) {
+	runProgram(t, len(many.replicas), firstAttempt{many, map[int][]store.Op{}}, op)
 	want, got := one.run(t, op), many.run(t, op)
 	sameKeys := want.Keys == nil || slices.EqualFunc(got.Keys, want.Keys, bytes.Equal)
 	if got.Code != want.Code || !bytes.Equal(got.Value, want.Value) || !sameKeys {
@@ -91,7 +91,7 @@ func compare(t *testing.T, one, many *partitions, op kv.Op, keys iter.Seq[[]byte
 }
 
 func (ps *partitions) export(key string) []byte {
-	return ps.Run(ring.Partition(ring.Slot([]byte(key)), len(ps.replicas)), &kv.Op{Kind: kv.Export, Key: []byte(key)}, kv.Needed).Value
+	return ps.Run(ring.Partition(ring.Slot([]byte(key)), len(ps.replicas)), &store.Op{Kind: store.Export, Key: []byte(key)}, store.Needed).Value
 }
 
 // FuzzCommandsAcrossPartitions requires every command with several keys to have the same reply and the same effect in
@@ -110,7 +110,7 @@ func FuzzCommandsAcrossPartitions(f *testing.F) {
 				commands = append(commands, g.command(rows[i]))
 			}
 			for _, args := range commands {
-				op := kv.DoOp(args)
+				op := store.DoOp(args)
 				op.RESP3 = g.IntN(2) == 0
 				compare(t, one, many, op, op.Keys())
 			}
@@ -119,11 +119,11 @@ func FuzzCommandsAcrossPartitions(f *testing.F) {
 }
 
 // callers are scripts that run the command in their arguments. All but the last discard its reply.
-var callers = []*kv.Script{
-	kv.NewScript([]byte("redis.call(unpack(ARGV)) return 1")),
-	kv.NewScript([]byte("redis.setresp(3) redis.pcall(unpack(ARGV)) return 1")),
-	kv.NewScript([]byte("return {pcall(function() redis.call(unpack(ARGV)) end)}")),
-	kv.NewScript([]byte("return redis.call(unpack(ARGV))")),
+var callers = []*store.Script{
+	store.NewScript([]byte("redis.call(unpack(ARGV)) return 1")),
+	store.NewScript([]byte("redis.setresp(3) redis.pcall(unpack(ARGV)) return 1")),
+	store.NewScript([]byte("return {pcall(function() redis.call(unpack(ARGV)) end)}")),
+	store.NewScript([]byte("return redis.call(unpack(ARGV))")),
 }
 
 // FuzzScriptsAcrossPartitions is [FuzzCommandsAcrossPartitions] for all commands, when a script calls them.
@@ -133,7 +133,7 @@ func FuzzScriptsAcrossPartitions(f *testing.F) {
 		g, one, many := newGenerator(seed, ""), newPartitions(t, 1), newPartitions(t, 16)
 		for _, caller := range slices.Repeat(callers, 3) {
 			for _, args := range g.refill() {
-				compare(t, one, many, kv.DoOp(args), new(kv.DoOp(args)).Keys())
+				compare(t, one, many, store.DoOp(args), new(store.DoOp(args)).Keys())
 			}
 			for _, i := range g.Perm(len(redis.Commands())) {
 				row := redis.Commands()[i]
@@ -147,7 +147,7 @@ func FuzzScriptsAcrossPartitions(f *testing.F) {
 // The replies of these commands are put together from the replies of several partitions.
 func TestScriptDiscardsAssembledReply(t *testing.T) {
 	one, many := newPartitions(t, 1), newPartitions(t, 16)
-	manyKeys := strings.Repeat(" a b", kv.MaxOps/2+1) // so that they are not typed operations
+	manyKeys := strings.Repeat(" a b", store.MaxOps/2+1) // so that they are not typed operations
 	for _, line := range []string{
 		"XGROUP CREATE a g 0 MKSTREAM", "XGROUP CREATE b g 0 MKSTREAM", "XREAD STREAMS a b 0 0", "XADD a 1-1 f v", "XREAD STREAMS a b 0 0",
 		"XREADGROUP GROUP g me STREAMS a b > >", "MGET" + manyKeys, "EXISTS" + manyKeys, "DEL" + manyKeys,

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // TestScripts plays each file of testdata on a new store, in both protocols. A line is
@@ -63,54 +63,58 @@ func play(t *testing.T, script string, resp3 bool, notation *strings.Replacer) {
 // A replica is a store with one client.
 type replica struct {
 	t             testing.TB
-	store         *kv.Store
+	store         *store.Store
 	stamp, serial uint64
 	resp3         bool
 }
 
 const startTime = 1_800_000_000 * uint64(time.Second)
 
-func newReplica(t testing.TB) *replica { return newReplicaAt(t, kv.Level) }
+func newReplica(t testing.TB) *replica { return newReplicaAt(t, store.Level) }
 
 func newReplicaAt(t testing.TB, level uint64) *replica {
-	r := &replica{t: t, store: kv.New(), stamp: startTime}
-	r.store.Apply(r.stamp, kv.RaiseCommand(level))
+	r := &replica{t: t, store: store.New(), stamp: startTime}
+	r.store.Apply(r.stamp, store.RaiseCommand(level))
 	return r
 }
 
 // apply runs operations as one entry of the log.
-func (r *replica) apply(ops ...kv.Op) []kv.Result {
+func (r *replica) apply(ops ...store.Op) []store.Result {
 	r.stamp, r.serial = r.stamp+1, r.serial+1
-	session := kv.Session{ID: 1, Born: startTime, Serial: r.serial, Acked: r.serial - 1}
-	return r.results(ops, r.store.Apply(r.stamp, kv.Command{Session: session, Ops: ops, Scripts: kv.ScriptTexts(ops, true)}.AppendTo(nil)))
+	session := store.Session{ID: 1, Born: startTime, Serial: r.serial, Acked: r.serial - 1}
+	return r.results(ops, r.store.Apply(r.stamp, store.Command{Session: session, Ops: ops, Scripts: store.ScriptTexts(ops, true)}.AppendTo(nil)))
 }
 
 // run runs an operation as a leader does: a write goes through the log, and a read does not.
-func (r *replica) run(op kv.Op) kv.Result {
+func (r *replica) run(op store.Op) store.Result {
 	op.RESP3 = r.resp3
 	if op.IsWrite() {
 		return r.apply(op)[0]
 	}
-	ops := []kv.Op{op}
-	return r.results(ops, r.store.Read(kv.Command{Ops: ops}.AppendTo(nil)))[0]
+	ops := []store.Op{op}
+	return r.results(ops, r.store.Read(store.Command{Ops: ops}.AppendTo(nil)))[0]
 }
 
-func (r *replica) results(ops []kv.Op, encoded []byte) []kv.Result {
-	reply, err := kv.DecodeReply(encoded)
-	if bug := r.store.Bug(); err != nil || bug != nil || reply.Verdict != kv.Applied {
+func (r *replica) results(ops []store.Op, encoded []byte) []store.Result {
+	reply, err := store.DecodeReply(encoded)
+	if bug := r.store.Bug(); err != nil || bug != nil || reply.Verdict != store.Applied {
 		r.t.Fatalf("%v: verdict %v, error %v, bug %v", ops, reply.Verdict, err, bug)
 	}
 	return reply.Results
 }
 
 // do runs a command, and returns its reply as [format] writes it.
-func (r *replica) do(command string) string { return format(r.t, r.run(kv.DoOp(split(command))).Value) }
+func (r *replica) do(command string) string {
+	return format(r.t, r.run(store.DoOp(split(command))).Value)
+}
 
-func (r *replica) version(key []byte) uint64 { return r.run(kv.Op{Kind: kv.Exists, Key: key}).Version }
+func (r *replica) version(key []byte) uint64 {
+	return r.run(store.Op{Kind: store.Exists, Key: key}).Version
+}
 
 // watch runs a command, and returns its reply and the keys that it has changed.
 func (r *replica) watch(args [][]byte) string {
-	op := kv.DoOp(args)
+	op := store.DoOp(args)
 	var before []uint64
 	for key := range op.Keys() {
 		before = append(before, r.version(key))

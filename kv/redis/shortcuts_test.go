@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestBitopAcrossChunks(t *testing.T) {
@@ -17,15 +17,15 @@ func TestBitopAcrossChunks(t *testing.T) {
 		a, b := make([]byte, longest), make([]byte, longest)
 		random.Read(a[:lengths[0]])
 		random.Read(b[:lengths[1]])
-		r.run(kv.Op{Kind: kv.Put, Key: []byte("a"), Value: a[:lengths[0]]})
-		r.run(kv.Op{Kind: kv.Put, Key: []byte("b"), Value: b[:lengths[1]]})
+		r.run(store.Op{Kind: store.Put, Key: []byte("a"), Value: a[:lengths[0]]})
+		r.run(store.Op{Kind: store.Put, Key: []byte("b"), Value: b[:lengths[1]]})
 		var and, or, xor, not []byte
 		for i := range longest {
 			and, or, xor, not = append(and, a[i]&b[i]), append(or, a[i]|b[i]), append(xor, a[i]^b[i]), append(not, ^a[i])
 		}
 		for arguments, want := range map[string][]byte{"AND c a b": and, "OR c a b": or, "XOR c a b": xor, "NOT c a": not[:lengths[0]]} {
 			r.do("BITOP " + arguments)
-			if got := r.run(kv.Op{Kind: kv.Get, Key: []byte("c")}).Value; !bytes.Equal(got, want) {
+			if got := r.run(store.Op{Kind: store.Get, Key: []byte("c")}).Value; !bytes.Equal(got, want) {
 				t.Errorf("BITOP %s is wrong for the lengths %v", arguments, lengths)
 			}
 		}

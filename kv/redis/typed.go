@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 
-// typedCommands become typed operations of the store, in package kv. With very many keys, those that have a run
+// typedCommands become typed operations of the store, in package store. With very many keys, those that have a run
 // function are evaluated here instead, which takes a tenth of the memory.
 var typedCommands = []*Command{
 	{Name: "get", Level: level.First, Group: "string", Arity: 2, Flags: Typed | ReadOnly | Fast,

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -25,7 +25,7 @@ type ActorConfig struct {
 	Home actors.NodeID
 	// ReadsAt, unless zero, is the node whose replicas answer linearizable reads even as followers. It is usually Home.
 	ReadsAt actors.NodeID
-	// ReadsAtAnyLevel applies ReadsAt below [kv.StandaloneLevel]. It is for simulations, where no leader is an earlier release.
+	// ReadsAtAnyLevel applies ReadsAt below [store.StandaloneLevel]. It is for simulations, where no leader is an earlier release.
 	ReadsAtAnyLevel bool
 	// MapForClients, unless nil, returns a copy of a map with the addresses that Home advertises. It is applied to every
 	// map that arrives, because the directory group may not have recorded those addresses yet.
@@ -58,8 +58,8 @@ type ActorConfig struct {
 	// Limit is how many calls may wait for one partition, and LimitBytes limits their total size. Further calls fail at
 	// once. The defaults are 16,384 calls and 128 MiB.
 	Limit, LimitBytes int
-	// SessionTTL is how long stores keep a write session after its last command. The default is [kv.SessionTTL]. A
-	// simulation that uses [kv.NewWithTTL] must set the same value here.
+	// SessionTTL is how long stores keep a write session after its last command. The default is [store.SessionTTL]. A
+	// simulation that uses [store.NewWithTTL] must set the same value here.
 	SessionTTL time.Duration
 	// FlightBytes limits the unanswered bytes at a leader. The default is 32 MiB, which is half of a leader's limit on
 	// uncommitted entries.
@@ -97,7 +97,7 @@ func (c ActorConfig) withDefaults() ActorConfig {
 		{&c.BackoffMax, 500 * time.Millisecond},
 		{&c.Refresh, 30 * time.Second},
 		{&c.Survey, 500 * time.Millisecond},
-		{&c.SessionTTL, time.Duration(kv.SessionTTL)},
+		{&c.SessionTTL, time.Duration(store.SessionTTL)},
 	}
 	for _, d := range durations {
 		if *d.at <= 0 {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -57,7 +57,7 @@ func TestCallGoesToLeaderOfMap(t *testing.T) {
 func TestReadHasNoSession(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(get("k"))
-	if q := s.request(); !q.Read || q.Session != (kv.Session{}) {
+	if q := s.request(); !q.Read || q.Session != (store.Session{}) {
 		t.Errorf("sent %v", q)
 	}
 }
@@ -65,7 +65,7 @@ func TestReadHasNoSession(t *testing.T) {
 func TestRequestCarriesNewestStamp(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(get("k"))
-	s.verdict(s.request(), 300*day, kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{}}})
+	s.verdict(s.request(), 300*day, store.Reply{Verdict: store.Applied, Results: []store.Result{{}}})
 	s.submit(get("k"))
 	if q := s.request(); q.Seen != 300*day {
 		t.Errorf("a request after stamp %d carries %d", 300*day, q.Seen)
@@ -329,7 +329,7 @@ func TestCodeAtDeadline(t *testing.T) {
 	}
 	unknown := func(s *harness, q sentRequest) { s.turnDown(q, message.Unknown, 0) }
 	future := func(s *harness, q sentRequest) { s.turnDown(q, 77, 0) }
-	full := func(s *harness, q sentRequest) { s.verdict(q, q.Seen, kv.Reply{Verdict: kv.WindowFull}) }
+	full := func(s *harness, q sentRequest) { s.verdict(q, q.Seen, store.Reply{Verdict: store.WindowFull}) }
 	silent := func(*harness, sentRequest) {}
 	tests := []struct {
 		name    string
@@ -381,17 +381,17 @@ func TestCodeAtDeadline(t *testing.T) {
 }
 
 func TestInvalidCalls(t *testing.T) {
-	wide := &Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("a")}, {Kind: kv.Get, Key: []byte("b")}}}
+	wide := &Call{Ops: []store.Op{{Kind: store.Get, Key: []byte("a")}, {Kind: store.Get, Key: []byte("b")}}}
 	for name, test := range map[string]struct {
 		call  *Call
 		cause string
 	}{
 		"no operation":     {&Call{}, "at least one operation"},
-		"unknown kind":     {&Call{Ops: []kv.Op{{Kind: 99}}}, "unknown operation"},
-		"key too long":     {put(strings.Repeat("k", kv.MaxKeyBytes+1)), "key of"},
+		"unknown kind":     {&Call{Ops: []store.Op{{Kind: 99}}}, "unknown operation"},
+		"key too long":     {put(strings.Repeat("k", store.MaxKeyBytes+1)), "key of"},
 		"two partitions":   {wide, "share a partition"},
-		"no such":          {&Call{Ops: []kv.Op{{Kind: kv.Size}}, Partition: 2}, "no such partition"},
-		"before the first": {&Call{Ops: []kv.Op{{Kind: kv.Size}}, Partition: -1}, "no such partition"},
+		"no such":          {&Call{Ops: []store.Op{{Kind: store.Size}}, Partition: 2}, "no such partition"},
+		"before the first": {&Call{Ops: []store.Op{{Kind: store.Size}}, Partition: -1}, "no such partition"},
 	} { // any order: each stands for itself
 		t.Run(name, func(t *testing.T) {
 			s := newHarnessWithoutMap(t, ActorConfig{})
@@ -419,9 +419,9 @@ func TestRefusedByPeer(t *testing.T) {
 func TestMalformedAnswers(t *testing.T) {
 	for _, body := range [][]byte{
 		{0xff},
-		kv.Reply{Verdict: kv.Applied}.AppendTo(nil),
-		kv.Reply{Verdict: kv.StaleSerial}.AppendTo(nil),
-		kv.Reply{Verdict: kv.Forgotten}.AppendTo(nil),
+		store.Reply{Verdict: store.Applied}.AppendTo(nil),
+		store.Reply{Verdict: store.StaleSerial}.AppendTo(nil),
+		store.Reply{Verdict: store.Forgotten}.AppendTo(nil),
 		nil,
 	} {
 		s := newHarness(t, ActorConfig{Once: true})

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Most scripts take a channel's name from their text, from their arguments, or from both. From each count that a store has
@@ -24,7 +24,7 @@ const (
 )
 
 // The counts of all templates fit into an operation.
-const _ uint = level.ShortKeyBytes - maxTemplates*(kv.MaxAudienceBytes+16)
+const _ uint = level.ShortKeyBytes - maxTemplates*(store.MaxAudienceBytes+16)
 
 // scriptAudiences is what an actor has learned about one script.
 type scriptAudiences struct {
@@ -46,7 +46,7 @@ type templatePart struct {
 const noArg = -1
 
 // audiencesOf returns what is known about the script of an operation, or nil.
-func (a *Actor) audiencesOf(o *kv.Op) *scriptAudiences {
+func (a *Actor) audiencesOf(o *store.Op) *scriptAudiences {
 	if !o.IsScript() {
 		return nil
 	}
@@ -60,7 +60,7 @@ func (a *Actor) audiencesOf(o *kv.Op) *scriptAudiences {
 }
 
 // learnAudience records that the script of an operation has needed a count.
-func (a *Actor) learnAudience(o *kv.Op, audience kv.Audience) {
+func (a *Actor) learnAudience(o *store.Op, audience store.Audience) {
 	known := a.audiencesOf(o)
 	if known == nil {
 		if a.counts.scripts == nil || len(a.counts.scripts) >= a.config.Scale.Count(maxCountingScripts) {
@@ -75,7 +75,7 @@ func (a *Actor) learnAudience(o *kv.Op, audience kv.Audience) {
 	}
 	switch {
 	case known.isUnpredictable() || slices.ContainsFunc(known.templates, predicts):
-	case len(audience) > kv.MaxAudienceBytes || len(known.templates) >= a.config.Scale.Count(maxTemplates):
+	case len(audience) > store.MaxAudienceBytes || len(known.templates) >= a.config.Scale.Count(maxTemplates):
 		a.note(markUnpredictable)
 		known.templates, known.unpredictableUntil = nil, a.now+unpredictableTime
 	default:
@@ -86,7 +86,7 @@ func (a *Actor) learnAudience(o *kv.Op, audience kv.Audience) {
 
 // newTemplate returns a template that builds an audience from some arguments. Wherever arguments occur in the channel's
 // name, it assumes that the longest of them is the source.
-func newTemplate(audience kv.Audience, args [][]byte) (t template) {
+func newTemplate(audience store.Audience, args [][]byte) (t template) {
 	name, from := string(audience), 0
 	for at := 1; at < len(name); { // the first byte is the kind
 		source, length := noArg, 0
@@ -110,7 +110,7 @@ func newTemplate(audience kv.Audience, args [][]byte) (t template) {
 }
 
 // fill returns the audience for some arguments. It reports false if an argument is missing, or the audience is too long.
-func (t template) fill(args [][]byte) (_ kv.Audience, ok bool) {
+func (t template) fill(args [][]byte) (_ store.Audience, ok bool) {
 	length := 0
 	for _, part := range t {
 		if part.arg >= len(args) {
@@ -121,7 +121,7 @@ func (t template) fill(args [][]byte) (_ kv.Audience, ok bool) {
 			length += len(args[part.arg])
 		}
 	}
-	if length > kv.MaxAudienceBytes {
+	if length > store.MaxAudienceBytes {
 		return "", false
 	}
 	var b strings.Builder
@@ -132,5 +132,5 @@ func (t template) fill(args [][]byte) (_ kv.Audience, ok bool) {
 			b.Write(args[part.arg])
 		}
 	}
-	return kv.Audience(b.String()), true
+	return store.Audience(b.String()), true
 }

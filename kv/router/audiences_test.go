@@ -5,22 +5,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestTemplatesPredictAudiences(t *testing.T) {
 	for _, row := range []struct {
 		args     string
-		audience kv.Audience
+		audience store.Audience
 		later    string
-		want     kv.Audience // empty if there is no prediction
+		want     store.Audience // empty if there is no prediction
 	}{
 		{"key x", "pnews", "other y", "pnews"},
 		{"key news new", "pnews", "key sport new", "psport"},
 		{"p", "pp", "q", "pq"},
 		{"queue 17 x", "sjobs:queue:17:done", "mail 4 y", "sjobs:mail:4:done"},
 		{"key news", "pnews", "key", ""},
-		{"news", "pnews", strings.Repeat("x", kv.MaxAudienceBytes), ""},
+		{"news", "pnews", strings.Repeat("x", store.MaxAudienceBytes), ""},
 		{"key", "n", "other", "n"},
 	} {
 		learned := newTemplate(row.audience, bytes.Fields([]byte(row.args)))

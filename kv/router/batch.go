@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -17,13 +17,13 @@ type batch struct {
 	Call
 	members  []batchMember // in the order of their streams
 	streams  int           // how often the stream changes among the members
-	parted   bool          // the command needs [kv.Command.Parts]
+	parted   bool          // the command needs [store.Command.Parts]
 	scripts  attachedTexts
 	observed raft.Stamp    // see [Call.observe]
 	refusal  restartReason // why a store has refused it as a whole, if it is misplaced, premature, fenced or too long
 
-	denials      []kv.Result // the results of a copy that was [kv.Denied]
-	tooLongBytes int         // the length of the reply that was too long
+	denials      []store.Result // the results of a copy that was [store.Denied]
+	tooLongBytes int            // the length of the reply that was too long
 }
 
 // A batchMember is a call and its part of the operations.
@@ -126,10 +126,10 @@ func (b *batch) take(c *Call) {
 // the Puts of several callers from an MSET.
 func (b *batch) mayExceedMemoryLimit() bool {
 	a := b.actor
-	return b.write && b.args == 0 && b.bytes > a.config.Scale.Bytes(maxUnpartedBytes) && a.maps.current.Level >= kv.MemoryLevel
+	return b.write && b.args == 0 && b.bytes > a.config.Scale.Bytes(maxUnpartedBytes) && a.maps.current.Level >= store.MemoryLevel
 }
 
-// parts returns the [kv.Command.Parts] of b.
+// parts returns the [store.Command.Parts] of b.
 func (b *batch) parts() []uint8 {
 	parts := make([]uint8, 0, len(b.Ops))
 	for _, m := range b.members {
@@ -173,10 +173,10 @@ func (c *Call) batchable(write bool) bool {
 	if len(c.Ops) > s.Count(maxBatchOps) || c.bytes > s.Bytes(maxPipelineBytes) || c.scriptBytes() > s.Bytes(maxBatchScriptBytes) {
 		return false
 	}
-	return (write && c.Pipelined && c.actor.maps.current.Level >= kv.TypesLevel) || !c.needsPart(write)
+	return (write && c.Pipelined && c.actor.maps.current.Level >= store.TypesLevel) || !c.needsPart(write)
 }
 
-// needsPart reports whether c can share a writing or reading command only as one of its [kv.Command.Parts].
+// needsPart reports whether c can share a writing or reading command only as one of its [store.Command.Parts].
 func (c *Call) needsPart(write bool) bool {
 	for i := range c.Ops {
 		if o := &c.Ops[i]; !o.Batchable() || o.IsWrite() != write {
@@ -236,14 +236,14 @@ func (c *Call) readsLike(next *Call) bool {
 
 // shareVersion reports whether two operations share a key, and at least one of them is a typed operation, which returns
 // the version of that key.
-func shareVersion(a, b *kv.Op) bool {
-	if a.Kind == kv.Do {
+func shareVersion(a, b *store.Op) bool {
+	if a.Kind == store.Do {
 		a, b = b, a
 	}
 	switch {
-	case a.Kind == kv.Do:
+	case a.Kind == store.Do:
 		return false
-	case b.Kind != kv.Do:
+	case b.Kind != store.Do:
 		return bytes.Equal(a.Key, b.Key)
 	}
 	for key := range b.Keys() {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -55,8 +55,8 @@ func TestWhatSharesCommand(t *testing.T) {
 func TestReadWithoutRoomGoesAlone(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	calls := s.submit(streamedGet(1, "a"), streamedGet(2, "b"), streamedGet(3, "c"))
-	s.verdict(s.request(), 1, kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.TooLarge}, {Code: kv.Absent}, {Code: kv.TooLarge}}})
-	if again := keys(s.requests()); !slices.Equal(again, []string{"a", "c"}) || calls[1].Results[0].Code != kv.Absent {
+	s.verdict(s.request(), 1, store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.TooLarge}, {Code: store.Absent}, {Code: store.TooLarge}}})
+	if again := keys(s.requests()); !slices.Equal(again, []string{"a", "c"}) || calls[1].Results[0].Code != store.Absent {
 		t.Errorf("sent again: %v; answered: %v", again, calls[1].Results)
 	}
 	s.pass(6 * time.Second)
@@ -68,7 +68,7 @@ func TestReadWithoutRoomGoesAlone(t *testing.T) {
 // pipelined returns calls of one stream, each a Redis command.
 func pipelined(commands ...string) (calls []*Call) {
 	for _, c := range commands {
-		calls = append(calls, &Call{Stream: 1, Pipelined: true, Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte(c)))}})
+		calls = append(calls, &Call{Stream: 1, Pipelined: true, Ops: []store.Op{store.DoOp(bytes.Fields([]byte(c)))}})
 	}
 	return calls
 }
@@ -76,7 +76,7 @@ func pipelined(commands ...string) (calls []*Call) {
 // newTypedHarness has so many partitions. Of two, one has the keys a and d, the other b and c.
 func newTypedHarness(t *testing.T, partitions int) *harness {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true}), testMap()
-	m.Level, m.Owners, m.Leaders = kv.TypesLevel, slices.Repeat(m.Owners, partitions), slices.Repeat(m.Leaders, partitions)
+	m.Level, m.Owners, m.Leaders = store.TypesLevel, slices.Repeat(m.Owners, partitions), slices.Repeat(m.Leaders, partitions)
 	s.deliver(1, m)
 	s.Sent = nil
 	return s
@@ -110,14 +110,14 @@ func TestPipelinedCallsShareCommand(t *testing.T) {
 }
 
 func TestPipelineWithoutRoomKeepsOrder(t *testing.T) {
-	for command, behind := range map[string]kv.Code{"lpop a ": kv.TooLarge, "lindex a ": kv.OK} {
+	for command, behind := range map[string]store.Code{"lpop a ": store.TooLarge, "lindex a ": store.OK} {
 		s := newTypedHarness(t, 1)
 		calls := s.submit(pipelined(command+"0", command+"1", command+"2", command+"3", command+"4")...)
 		q := s.request()
 		s.deliver(self.Node, Cancel{Call: calls[3]})
-		results := []kv.Result{{Code: kv.OK}, {Code: kv.TooLarge}, {Code: behind}, {Code: behind}, {Code: behind}}
-		s.verdict(q, 1, kv.Reply{Verdict: kv.Applied, Results: results})
-		for _, want := range [][]kv.Op{calls[1].Ops, slices.Concat(calls[2].Ops, calls[4].Ops)} {
+		results := []store.Result{{Code: store.OK}, {Code: store.TooLarge}, {Code: behind}, {Code: behind}, {Code: behind}}
+		s.verdict(q, 1, store.Reply{Verdict: store.Applied, Results: results})
+		for _, want := range [][]store.Op{calls[1].Ops, slices.Concat(calls[2].Ops, calls[4].Ops)} {
 			if q = s.request(); fmt.Sprint(q.Ops) != fmt.Sprint(want) {
 				t.Errorf("sent %v, want %v", q.Ops, want)
 			}
@@ -167,7 +167,7 @@ func TestLongBatchShrinksWithoutRoom(t *testing.T) {
 	s := newTypedHarness(t, 1)
 	s.submit(pipelined(slices.Repeat([]string{"rpush a " + strings.Repeat("x", 1000)}, 200)...)...)
 	long := s.request()
-	s.verdict(long, 1, kv.Reply{Verdict: kv.Applied, Results: slices.Repeat([]kv.Result{{Code: kv.TooLarge}}, 200)})
+	s.verdict(long, 1, store.Reply{Verdict: store.Applied, Results: slices.Repeat([]store.Result{{Code: store.TooLarge}}, 200)})
 	s.apply(s.request())
 	if next := s.request(); len(long.Parts) != 200 || len(next.Ops) != maxBatchBytes/1025 {
 		t.Errorf("%d parts, and then %d operations", len(long.Parts), len(next.Ops))
@@ -179,7 +179,7 @@ func TestPartsWaitForTheirLevel(t *testing.T) {
 	write, read := streamed(1, "a"), streamedGet(1, "a")
 	write.Pipelined, read.Pipelined = true, true
 	s.submit(write, read)
-	if q := s.request(); len(q.Ops) != 1 || q.Level() != kv.FirstLevel {
+	if q := s.request(); len(q.Ops) != 1 || q.Level() != store.FirstLevel {
 		t.Errorf("sent %v", q.Command)
 	}
 }
@@ -205,7 +205,7 @@ func TestCancelMemberOfBatch(t *testing.T) {
 	s.deliver(self.Node, Cancel{Call: calls[0]})
 	s.quiet() // it may still take effect, and must not after the next one
 	calls[0].Ops[0].Key[0] = 'x'
-	s.verdict(q, q.Seen, kv.Reply{Verdict: kv.SessionExpired}) // so it is encoded again
+	s.verdict(q, q.Seen, store.Reply{Verdict: store.SessionExpired}) // so it is encoded again
 	q = s.request()
 	s.apply(q)
 	if string(q.Ops[0].Key) != "a" || codeOf(t, calls[0]) != Unknown || codeOf(t, calls[1]) != 0 {

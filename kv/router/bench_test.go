@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -16,25 +16,25 @@ import (
 func BenchmarkActor(b *testing.B) {
 	for _, stream := range []uint64{0, 1} {
 		b.Run(fmt.Sprintf("put/stream=%d", stream), func(b *testing.B) {
-			benchmark(b, stream, kv.Op{Kind: kv.Put, Value: make([]byte, 256)})
+			benchmark(b, stream, store.Op{Kind: store.Put, Value: make([]byte, 256)})
 		})
 		b.Run(fmt.Sprintf("get/stream=%d", stream), func(b *testing.B) {
-			benchmark(b, stream, kv.Op{Kind: kv.Get})
+			benchmark(b, stream, store.Op{Kind: store.Get})
 		})
 	}
 }
 
-func benchmark(b *testing.B, stream uint64, op kv.Op) {
+func benchmark(b *testing.B, stream uint64, op store.Op) {
 	s := newHarness(b, ActorConfig{})
 	calls := make([]*Call, 64)
-	results := []kv.Result{{Code: kv.OK}}
+	results := []store.Result{{Code: store.OK}}
 	if stream != 0 { // the calls share one batch
 		results = slices.Repeat(results, len(calls))
 	}
-	body := kv.Reply{Verdict: kv.Applied, Results: results}.AppendTo(nil)
+	body := store.Reply{Verdict: store.Applied, Results: results}.AppendTo(nil)
 	for i := range calls {
 		op.Key = fmt.Appendf(nil, "key-%d", i)
-		calls[i] = &Call{Stream: stream, Ops: []kv.Op{op}}
+		calls[i] = &Call{Stream: stream, Ops: []store.Op{op}}
 	}
 	var submit actors.Message = Submit{calls}
 	b.ReportAllocs()

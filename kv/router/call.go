@@ -3,22 +3,22 @@ package router
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Call is one request and its outcome. Its operations take effect together. Below [kv.KeyspaceLevel] all their keys
+// A Call is one request and its outcome. Its operations take effect together. Below [store.KeyspaceLevel] all their keys
 // must be in one partition. If they are in several, the versions of the keys that the call writes are returned as zero.
 //
 // From [Submit] until Done, the call and everything it points to belong to the client. After Done it may be
 // submitted again, unless it was canceled.
 type Call struct {
-	Ops []kv.Op
-	// Partition is where the call goes if its first operation is [kv.Op.Keyless], such as a scan; or [Everywhere].
+	Ops []store.Op
+	// Partition is where the call goes if its first operation is [store.Op.Keyless], such as a scan; or [Everywhere].
 	Partition int
 	// Assumes, unless zero, is one more than the number of the layout from which the caller has chosen Partition. If the
-	// partition has another layout, the results are [kv.Elsewhere], and [Client.Map] has a newer layout afterwards.
+	// partition has another layout, the results are [store.Elsewhere], and [Client.Map] has a newer layout afterwards.
 	Assumes uint64
 	// Stream, if not zero, orders the call: calls of one stream that share a key take effect in the order in which
 	// they were submitted. If a call ends as [Unknown], the next one is still sent. Keyless calls are not ordered.
@@ -26,13 +26,13 @@ type Call struct {
 	Stream uint64
 	// Pipelined treats the calls of a stream like the commands of a Redis connection:
 	//
-	//   - From [kv.TypesLevel] on, they also keep their order if they share a hash tag, or if there is one partition.
+	//   - From [store.TypesLevel] on, they also keep their order if they share a hash tag, or if there is one partition.
 	//   - They may share a log entry instead of waiting for each other. A key then has several values with one
 	//     version, so their versions and Stamp must not be used in a condition.
 	//   - They time out no sooner than the calls that they wait for, and Timeout restarts when those are answered.
 	Pipelined bool
 	// Ordered orders a pipelined call with all others of its stream that have Ordered, whatever their keys and
-	// partitions. Below [kv.KeyspaceLevel] it is ignored.
+	// partitions. Below [store.KeyspaceLevel] it is ignored.
 	Ordered bool
 	// Series says that the operations are independent commands, which need not take effect together. Each must satisfy
 	// [SuitsSeries]. A series costs less than an ordered call for each operation. See Errs.
@@ -75,12 +75,12 @@ type Call struct {
 	Unreserved bool
 
 	// Block lets a call whose only operation is a blocking Redis command, such as BLPOP, wait until the command's own
-	// timeout or until [Client.Unblock]. Its result then has the code [kv.Absent], and nothing was taken. Timeout
+	// timeout or until [Client.Unblock]. Its result then has the code [store.Absent], and nothing was taken. Timeout
 	// limits each attempt to reach a leader. Stream does not order such a call, but among waiters that arrive within
-	// a millisecond the lowest stream is served first. Below [kv.KeyspaceLevel] the keys may be in several
+	// a millisecond the lowest stream is served first. Below [store.KeyspaceLevel] the keys may be in several
 	// partitions, except for BLMOVE, BRPOPLPUSH, XREAD and XREADGROUP.
 	//
-	// From [kv.LimitsLevel] on, a [kv.PutExpiring] with [kv.IfAbsent] waits in the same way, until its key is absent.
+	// From [store.LimitsLevel] on, a [store.PutExpiring] with [store.IfAbsent] waits in the same way, until its key is absent.
 	Block bool
 	// Parked, if not nil, is called at most once, before Done, when a blocking call starts to wait. It must not block.
 	Parked func()
@@ -92,7 +92,7 @@ type Call struct {
 	Repeats, Repeated int
 
 	// Results holds a result for each operation if Err is nil. Its bytes must not be changed.
-	Results []kv.Result
+	Results []store.Result
 	// Stamp is the timestamp of the state that a read observed. For a read of several partitions, it is no higher than
 	// the timestamp of any of them.
 	Stamp uint64
@@ -109,7 +109,7 @@ type Call struct {
 	prepared *preparation // set if the call is long
 	client   *Client      // set by [Client.Submit]
 	attempts attemptCount
-	// changedAt is the [kv.Reply.ChangedAt] that has come with Results, or zero.
+	// changedAt is the [store.Reply.ChangedAt] that has come with Results, or zero.
 	changedAt uint64
 	whole     *Call // the call on whose behalf this one runs, and which ends later; or nil
 }
@@ -205,7 +205,7 @@ func (a *Actor) submit(c *Call) {
 }
 
 // sizeOf returns the bytes of keys and values in some operations, and the number of their Redis arguments.
-func sizeOf(ops []kv.Op) (bytes, args int) {
+func sizeOf(ops []store.Op) (bytes, args int) {
 	for i := range ops {
 		bytes, args = bytes+ops[i].Bytes(), args+len(ops[i].Args)
 	}
@@ -220,13 +220,13 @@ func (c *Call) validate() error {
 	if len(c.Ops) == 0 {
 		return errEmpty
 	}
-	if kind := c.Ops[0].Kind; kind == kv.Piece || kind == kv.Join {
+	if kind := c.Ops[0].Kind; kind == store.Piece || kind == store.Join {
 		return errInvalid
 	}
 	if c.Series && !c.isValidSeries() {
 		return errInvalid
 	}
-	command := kv.Command{Ops: c.Ops, Large: true, Session: kv.Session{ID: 1, Serial: 1}}
+	command := store.Command{Ops: c.Ops, Large: true, Session: store.Session{ID: 1, Serial: 1}}
 	return command.Validate()
 }
 
@@ -254,7 +254,7 @@ func (a *Actor) route(c *Call) {
 		return
 	}
 	c.home, c.partition, c.readyAt, c.layout = p, p, a.now, a.layout.Number
-	c.write = (c.prepared != nil && c.prepared.write) || (c.prepared == nil && kv.Command{Ops: c.Ops}.IsWrite())
+	c.write = (c.prepared != nil && c.prepared.write) || (c.prepared == nil && store.Command{Ops: c.Ops}.IsWrite())
 	p.pending.add(c)
 	if c.Stream != 0 && !c.keyless() {
 		a.streams.add(c, a.orderScope(c))

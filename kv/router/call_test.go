@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
 func large(key string, bytes int) *Call {
-	return &Call{Ops: []kv.Op{{Kind: kv.Put, Key: []byte(key), Value: make([]byte, bytes)}}}
+	return &Call{Ops: []store.Op{{Kind: store.Put, Key: []byte(key), Value: make([]byte, bytes)}}}
 }
 
 // A leader that has no room may have some soon, so the call is tried until its time is

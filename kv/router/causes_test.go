@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/actorstest"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -45,7 +45,7 @@ func TestSessionWaitsForTheTimeOfDay(t *testing.T) {
 		},
 		"client was idle": func() *harness {
 			s := newHarness(t, ActorConfig{})
-			s.pass(2 * time.Duration(kv.SessionTTL))
+			s.pass(2 * time.Duration(store.SessionTTL))
 			return s
 		},
 	} {
@@ -119,13 +119,13 @@ func TestSessionReadOfALockedKeyIsNotOverloaded(t *testing.T) {
 
 func TestUploadWaitsForTheTimeOfDay(t *testing.T) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{PieceBytes: 100}), testMap()
-	m.Level, m.Stamp = kv.Level, 0
+	m.Level, m.Stamp = store.Level, 0
 	s.deliver(1, m)
 	s.submit(large("k", 1000))
 	s.quiet()
 	m.Stamp = 100 * day
 	s.deliver(2, m)
-	if q := s.requests(); len(q) == 0 || q[0].Ops[0].Kind != kv.Piece || q[0].Session.Born != uint64(m.Stamp) {
+	if q := s.requests(); len(q) == 0 || q[0].Ops[0].Kind != store.Piece || q[0].Session.Born != uint64(m.Stamp) {
 		t.Errorf("the upload begins with %v", q)
 	}
 }

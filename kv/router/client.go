@@ -16,11 +16,11 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/related"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/raft/waits"
@@ -260,10 +260,10 @@ func (c *Client) Unblock(call *Call) { c.queue.sendNow(Unblock{call}) }
 // Do runs operations together and returns a result for each, whose bytes must not be changed. If ctx ends first, the
 // call is abandoned, and the error says whether it may still have taken effect.
 //
-// The operations are independent: while memory is full, a Put is [kv.OutOfMemory] and a Delete beside it takes effect.
-// After a [kv.Begin], neither takes effect. While a disk is full the code is [kv.DiskFull], and a call that only adds
+// The operations are independent: while memory is full, a Put is [store.OutOfMemory] and a Delete beside it takes effect.
+// After a [store.Begin], neither takes effect. While a disk is full the code is [store.DiskFull], and a call that only adds
 // data may fail with [ErrDiskFull].
-func (c *Client) Do(ctx context.Context, ops ...kv.Op) ([]kv.Result, error) {
+func (c *Client) Do(ctx context.Context, ops ...store.Op) ([]store.Result, error) {
 	return c.Run(ctx, &Call{Ops: ops})
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -60,7 +60,7 @@ func (a *Actor) isMember(id actors.NodeID) bool {
 // for new sessions. A new cluster's map ages sooner, because its feature level is about to rise.
 func (a *Actor) refreshMap(ctx actors.Context) {
 	age := a.config.Refresh
-	if m := &a.maps.current; m.Level < kv.KeyspaceLevel && MaySpan(*m) {
+	if m := &a.maps.current; m.Level < store.KeyspaceLevel && MaySpan(*m) {
 		age = min(age, a.config.Survey)
 	}
 	isOld := len(a.partitions) > 0 && a.now-a.maps.confirmedAt > age

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -31,7 +31,7 @@ func TestMapIsRequestedWhenSearchFails(t *testing.T) {
 
 func TestMapIsRequestedForAnUnknownPartition(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
-	c := s.submit(&Call{Ops: []kv.Op{{Kind: kv.Size}}, Partition: 7})[0]
+	c := s.submit(&Call{Ops: []store.Op{{Kind: store.Size}}, Partition: 7})[0]
 	s.pass(time.Minute)
 	if n := s.mapRequests(); c.Err == nil || n != 1 {
 		t.Errorf("the call returned %v and caused %d requests for the map, want an error and one request", c.Err, n)
@@ -153,8 +153,8 @@ func TestCallsWithoutKey(t *testing.T) {
 	m := testMap()
 	m.Owners, m.Leaders = [][]ring.NodeID{{1}, {2}}, []ring.NodeID{1, 2}
 	s.deliver(1, m)
-	for _, kind := range []kv.Kind{kv.Scan, kv.Size} {
-		s.submit(&Call{Ops: []kv.Op{{Kind: kind}}, Partition: 1})
+	for _, kind := range []store.Kind{store.Scan, store.Size} {
+		s.submit(&Call{Ops: []store.Op{{Kind: kind}}, Partition: 1})
 		if q := s.request(); q.to != 2 {
 			t.Errorf("%v went to node %v", kind, q.to)
 		}

@@ -4,12 +4,12 @@ import (
 	"cmp"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
-// A script that uses the number of a channel's subscribers needs that count in its operation: see [kv.Audience]. The
+// A script that uses the number of a channel's subscribers needs that count in its operation: see [store.Audience]. The
 // router predicts the audiences (see audiences.go), and asks a node to count them after the call has been submitted. One
 // question is under way at a time, and the calls that arrive meanwhile share the next.
 //
@@ -32,7 +32,7 @@ type countedCall struct {
 
 type wantedCount struct {
 	op       int // the index of the script in the call
-	audience kv.Audience
+	audience store.Audience
 	at       int // the index of the audience in the question
 }
 
@@ -80,9 +80,9 @@ func (a *Actor) predictCounts(c *Call) {
 	a.counts.unasked.pushBack(&c.counted.queue)
 }
 
-// whyUndone returns the reason for restarting a call whose results include [kv.Elsewhere]. If a count was missing, it
+// whyUndone returns the reason for restarting a call whose results include [store.Elsewhere]. If a count was missing, it
 // also learns the audience.
-func (c *Call) whyUndone(results []kv.Result) restartReason {
+func (c *Call) whyUndone(results []store.Result) restartReason {
 	for i := range results {
 		if audience, missing := results[i].MissingCount(); missing {
 			c.actor.learnAudience(&c.Ops[i], audience)
@@ -119,7 +119,7 @@ func (a *Actor) askForCounts(ctx actors.Context) {
 		return
 	}
 	node := cmp.Or(a.config.Home, k.unasked.first.value.home.leader)
-	q, index, bytes := wire.CensusRequest{ID: ctx.Rand() | 1, Kind: wire.ClusterAudiences}, map[kv.Audience]int{}, 0
+	q, index, bytes := wire.CensusRequest{ID: ctx.Rand() | 1, Kind: wire.ClusterAudiences}, map[store.Audience]int{}, 0
 	for k.unasked.first != nil && bytes < a.config.Scale.Bytes(maxQuestionBytes) {
 		counted := k.unasked.first.value.counted
 		counted.queue.remove()

@@ -7,8 +7,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A node may deny the request of a client that has logged in as a user. A denial speaks for one copy of the request only: an
@@ -62,8 +62,8 @@ func causeFor(member *Call, cause error) error {
 	return cause
 }
 
-// handleDenied handles the verdict [kv.Denied]. Of a batch, only the members with a denied operation fail.
-func (p *partition) handleDenied(c *Call, results []kv.Result) {
+// handleDenied handles the verdict [store.Denied]. Of a batch, only the members with a denied operation fail.
+func (p *partition) handleDenied(c *Call, results []store.Result) {
 	c.refusals++
 	if !c.isBatch() {
 		p.actor.deny(c, denialAmong(results, 0, len(results)))
@@ -79,7 +79,7 @@ func (p *partition) handleDenied(c *Call, results []kv.Result) {
 }
 
 // denialAmong returns the first denial of the operations in [from, to), or nil.
-func denialAmong(results []kv.Result, from, to int) error {
+func denialAmong(results []store.Result, from, to int) error {
 	for i := from; i < min(to, len(results)); i++ {
 		if d := results[i].Denial(); d.Reason != 0 {
 			return deniedError(d.Reply())

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -109,12 +109,12 @@ func TestMostNodesMustRefuseLogin(t *testing.T) {
 
 func TestScanOfAllPartitionsKeepsItsCommand(t *testing.T) {
 	s := newTypedHarness(t, 2)
-	op := kv.Op{Kind: kv.Scan, Cursor: kv.Cursor([]byte("a"), 63)}.As("keys")
+	op := store.Op{Kind: store.Scan, Cursor: store.Cursor([]byte("a"), 63)}.As("keys")
 	m := testMap()
 	m.Map, m.Leaders = s.actor.maps.current.Map, s.actor.maps.current.Leaders
-	m.Epoch, m.Level = m.Epoch+1, kv.Level
+	m.Epoch, m.Level = m.Epoch+1, store.Level
 	s.deliver(1, m)
-	s.submit(&Call{Ops: []kv.Op{op}, Partition: Everywhere})
+	s.submit(&Call{Ops: []store.Op{op}, Partition: Everywhere})
 	if first := s.requests()[0].Ops[0]; string(first.Value) != "keys" {
 		t.Errorf("the cursor is located as %q", first.Value)
 	}

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -13,7 +13,7 @@ import (
 // A DirectRead is a short read of one partition that the replica on the caller's own node answers at once, without
 // passing the [Actor]. So it is not ordered with any [Call]: the caller must have none pending that it may not overtake.
 type DirectRead struct {
-	kv.ShortRead
+	store.ShortRead
 	// Session is as in a [Call].
 	Session *Session
 	// Confirmation, unless nil, is done and covers this read.
@@ -80,7 +80,7 @@ func (r *DirectRead) Try(ask func(question actors.Message) bool) bool {
 	g := r.Confirmation.grantFor(r.Partition)
 	r.request = message.DirectRead{Query: &r.ShortRead, Reached: reached, Confirmed: g.confirmed}
 	for i := range r.Ops {
-		r.request.Timed = r.request.Timed || r.Ops[i].Kind == kv.Do // any Redis command may use the time, as XPENDING does
+		r.request.Timed = r.request.Timed || r.Ops[i].Kind == store.Do // any Redis command may use the time, as XPENDING does
 	}
 	if !ask(&r.request) {
 		return false

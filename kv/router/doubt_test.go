@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -77,14 +77,14 @@ func TestWriteInDoubtIsResentUntilItsDeadline(t *testing.T) {
 
 // Only the reply to a voided copy shows whether an earlier copy of the batch has run.
 func TestBatchThatMeetsALockIsVoided(t *testing.T) {
-	ok := kv.Result{Code: kv.OK}
+	ok := store.Result{Code: store.OK}
 	for name, test := range map[string]struct {
 		response message.Response // to the voided copy
 		resent   int              // members that are sent alone afterwards
 		want     Code
 	}{
-		"no copy has run":         {replyWith(kv.Applied), 2, 0},
-		"an earlier copy has run": {replyWith(kv.Applied, ok, ok), 0, 0},
+		"no copy has run":         {replyWith(store.Applied), 2, 0},
+		"an earlier copy has run": {replyWith(store.Applied, ok, ok), 0, 0},
 		"the leader is gone":      {message.Response{Outcome: message.NotLeader}, 0, Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -117,7 +117,7 @@ func TestBatchThatMeetsALockIsVoided(t *testing.T) {
 func TestEmptyReplyToABatchProvesNothingUnlessItWasVoided(t *testing.T) {
 	s := newNewestHarness(t, 1)
 	calls := s.submit(streamed(1, "a"), streamed(2, "b"))
-	s.respond(s.request(), replyWith(kv.Applied))
+	s.respond(s.request(), replyWith(store.Applied))
 	s.quiet()
 	s.expectCode(Unknown, calls...)
 }
@@ -146,7 +146,7 @@ func TestPopInDoubt(t *testing.T) {
 func TestJoinInDoubtIsNotUploadedAgain(t *testing.T) {
 	s := newLargeHarness(t)
 	c := s.submit(longPut(3 * testPieceBytes))[0]
-	s.respond(s.leaveInDoubt(s.applyUntil(kv.Join)), replyWith(kv.SessionExpired))
+	s.respond(s.leaveInDoubt(s.applyUntil(store.Join)), replyWith(store.SessionExpired))
 	s.expectCode(Unknown, c)
 	s.holdsNothing()
 }
@@ -154,7 +154,7 @@ func TestJoinInDoubtIsNotUploadedAgain(t *testing.T) {
 func TestWriteKeepsItsSerialWhenItsDownloadIsLost(t *testing.T) {
 	s := newLargeHarness(t)
 	c := s.submit(put("k"))[0]
-	first, body := s.request(), replyWith(kv.Applied, kv.Result{Code: kv.OK, Value: []byte("value")}).Body
+	first, body := s.request(), replyWith(store.Applied, store.Result{Code: store.OK, Value: []byte("value")}).Body
 	head, tail := body[:1], body[1:]
 	s.respond(first, message.Response{Outcome: message.Done, Body: head, Download: 7, Length: len(body)})
 	s.respond(s.request(), message.Response{Outcome: message.Piece, Download: 7, Offset: 1})
@@ -175,7 +175,7 @@ func TestWriteKeepsItsSerialWhenItsDownloadIsLost(t *testing.T) {
 func TestFullDiskEndsABlockingCall(t *testing.T) {
 	s, _ := newScriptHarness(t, true)
 	s.apply(s.request())
-	c := &Call{Ops: []kv.Op{{Kind: kv.Do, Key: []byte("a"), Args: bytes.Fields([]byte("blmove a a left right 1"))}}, Block: true}
+	c := &Call{Ops: []store.Op{{Kind: store.Do, Key: []byte("a"), Args: bytes.Fields([]byte("blmove a a left right 1"))}}, Block: true}
 	s.submit(c)
 	s.respond(s.request(), refusal(message.DiskFull))
 	if !errors.Is(c.Err, ErrDiskFull) {

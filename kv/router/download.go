@@ -2,8 +2,8 @@ package router
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -43,7 +43,7 @@ func dropDownload(ctx actors.Context, holder detour.Route, r *message.Response) 
 func (p *partition) receivePiece(c *Call, r message.Response) (whole message.Response, complete bool) {
 	d := c.download
 	switch {
-	case r.Outcome == message.Done && d == nil && r.Length <= kv.MaxLargeReplyBytes:
+	case r.Outcome == message.Done && d == nil && r.Length <= store.MaxLargeReplyBytes:
 		d = &download{Response: r}
 		d.Body, c.download = r.Body[:0], d
 	case d == nil || r.Outcome != message.Piece || r.Download != d.Download || r.Offset != len(d.Body):

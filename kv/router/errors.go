@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A Code classifies an [Error]. It tells the caller whether the call may have taken effect.
@@ -77,12 +77,12 @@ var (
 	errTooMany           = errors.New("too many calls or bytes are pending")
 	errTooManyWaiters    = errors.New("too many blocking commands are waiting")
 	errTooManyKeys       = fmt.Errorf("a blocking command can wait for at most %d keys", maxWaiterKeys)
-	errLongKey           = fmt.Errorf("a key above %d bytes needs feature level %d: %w", level.ShortKeyBytes, kv.LimitsLevel, ErrNotUpgraded)
+	errLongKey           = fmt.Errorf("a key above %d bytes needs feature level %d: %w", level.ShortKeyBytes, store.LimitsLevel, ErrNotUpgraded)
 	errLeaderOverloaded  = errors.New("the partition's leader is overloaded")
 	errExpired           = errors.New("the client's session expired")
 	errForgotten         = errors.New("the command took effect, but its reply was lost")
 	errEmpty             = errors.New("a call needs at least one operation")
-	errTooLarge          = fmt.Errorf("the request exceeds the limit of %d MiB", kv.MaxCommandBytes>>20)
+	errTooLarge          = fmt.Errorf("the request exceeds the limit of %d MiB", store.MaxCommandBytes>>20)
 	errInvalid           = errors.New("the partition rejected the command as invalid")
 	errResults           = errors.New("the reply does not match the request")
 	errCanceled          = errors.New("canceled by the caller")
@@ -122,13 +122,13 @@ func (e *Error) Error() string {
 }
 
 // verb names an operation after the method of a client that does it.
-func verb(o *kv.Op) string {
+func verb(o *store.Op) string {
 	switch {
-	case o.Kind == kv.Do && len(o.Args) > 0:
+	case o.Kind == store.Do && len(o.Args) > 0:
 		return "do " + quote(string(o.Args[0]))
-	case o.Kind == kv.Add:
+	case o.Kind == store.Add:
 		return "increment"
-	case o.Kind == kv.Put && o.If != kv.Always:
+	case o.Kind == store.Put && o.If != store.Always:
 		return "compare-and-set"
 	}
 	return o.Kind.String()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestErrorText(t *testing.T) {
@@ -52,14 +52,14 @@ func TestErrorCutsLongKey(t *testing.T) {
 }
 
 func TestErrorNamesMethod(t *testing.T) {
-	for want, op := range map[string]kv.Op{
-		`increment "k"`:       {Kind: kv.Add},
-		`compare-and-set "k"`: {Kind: kv.Put, If: kv.IfValue},
-		`put "k"`:             {Kind: kv.Put},
-		`delete "k"`:          {Kind: kv.Delete},
+	for want, op := range map[string]store.Op{
+		`increment "k"`:       {Kind: store.Add},
+		`compare-and-set "k"`: {Kind: store.Put, If: store.IfValue},
+		`put "k"`:             {Kind: store.Put},
+		`delete "k"`:          {Kind: store.Delete},
 	} {
 		op.Key = []byte("k")
-		if got := (&Call{Ops: []kv.Op{op}}).newError(Unknown, errTimeout).Error(); !strings.HasPrefix(got, want+": ") {
+		if got := (&Call{Ops: []store.Op{op}}).newError(Unknown, errTimeout).Error(); !strings.HasPrefix(got, want+": ") {
 			t.Errorf("%q does not begin with %s", got, want)
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -27,7 +27,7 @@ import (
 type fakeCluster struct {
 	*sim.World
 	chance *sim.Stream
-	store  *kv.Store
+	store  *store.Store
 	leader actors.NodeID
 	stamp  raft.Stamp
 	ahead  raft.Stamp // how far the clocks have jumped
@@ -119,7 +119,7 @@ func newFakeCluster(seed sim.Seed, once bool) (*fakeCluster, actors.Ref) {
 	b := &fakeCluster{
 		World:  sim.New(sim.Config{Seed: seed, Network: net, Codec: node.Codec{}}),
 		chance: seed.Stream("board"),
-		store:  kv.New(),
+		store:  store.New(),
 	}
 	for id := actors.NodeID(1); id <= 3; id++ {
 		b.AddNode(id, func(spawn func(string, actors.Actor) actors.Ref) {
@@ -140,7 +140,7 @@ func newFakeCluster(seed sim.Seed, once bool) (*fakeCluster, actors.Ref) {
 func (b *fakeCluster) changeLeader() {
 	b.leader = actors.NodeID(b.chance.IntN(4))
 	if b.chance.Chance(0.1) {
-		b.ahead += 2 * raft.Stamp(kv.SessionTTL)
+		b.ahead += 2 * raft.Stamp(store.SessionTTL)
 	}
 	b.After(b.chance.Exp(300*time.Millisecond), b.changeLeader)
 }
@@ -158,7 +158,7 @@ func work(t *testing.T, b *fakeCluster, to actors.Ref) (appends []*appendCall) {
 	for i := range 300 {
 		k := &appendCall{text: fmt.Sprintf("%d.", i), key: string(rune('a' + b.chance.IntN(3)))}
 		k.Call = router.Call{
-			Ops:     []kv.Op{{Kind: kv.Append, Key: []byte(k.key), Value: []byte(k.text)}},
+			Ops:     []store.Op{{Kind: store.Append, Key: []byte(k.key), Value: []byte(k.text)}},
 			Stream:  uint64(b.chance.IntN(3)),
 			Timeout: b.chance.Between(200*time.Millisecond, 3*time.Second),
 			Done:    func(*router.Call) { done++ },
@@ -179,8 +179,8 @@ func work(t *testing.T, b *fakeCluster, to actors.Ref) (appends []*appendCall) {
 
 // value returns the texts that were appended to a key.
 func (b *fakeCluster) value(t *testing.T, key string) []string {
-	query := kv.Command{Ops: []kv.Op{{Kind: kv.Get, Key: []byte(key)}}}
-	reply, err := kv.DecodeReply(b.store.Read(query.AppendTo(nil)))
+	query := store.Command{Ops: []store.Op{{Kind: store.Get, Key: []byte(key)}}}
+	reply, err := store.DecodeReply(b.store.Read(query.AppendTo(nil)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -23,7 +23,7 @@ type masterEpochs struct {
 type fence struct {
 	logged  uint64
 	writing bool
-	// excusedUntil is when the write is repeated for a partition below [kv.FencingLevel]. Calls do not wait meanwhile, because
+	// excusedUntil is when the write is repeated for a partition below [store.FencingLevel]. Calls do not wait meanwhile, because
 	// the partition cannot reach that level while a member is down.
 	excusedUntil time.Duration
 }
@@ -40,7 +40,7 @@ func (p *partition) writeFence() {
 		return
 	}
 	a := p.actor
-	c := p.ownWrite(fenceWrite, kv.Command{})
+	c := p.ownWrite(fenceWrite, store.Command{})
 	c.MasterEpoch, p.fence.writing = a.masterEpochs.newest, true
 	c.Done = func(c *Call) {
 		p.fence.writing = false

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // underMaster makes c a call of a standalone connection.
@@ -20,7 +20,7 @@ func (s *harness) logFence(want, logged uint64) {
 	if q.Read || len(q.Ops) > 0 || q.MasterEpoch != want {
 		s.Fatalf("the request is %+v, want an empty write with the master epoch %d", q, want)
 	}
-	s.verdict(q, q.Seen+1, kv.Reply{Verdict: kv.Applied, MasterEpoch: logged})
+	s.verdict(q, q.Seen+1, store.Reply{Verdict: store.Applied, MasterEpoch: logged})
 }
 
 func TestReadsWaitUntilTheMasterEpochIsLogged(t *testing.T) {
@@ -48,7 +48,7 @@ func TestFencedBatchFailsOnlyTheCallsOfTheFormerMaster(t *testing.T) {
 	if len(q.Ops) != 2 || q.MasterEpoch != 5 {
 		t.Fatalf("the batch is %+v", q)
 	}
-	s.verdict(q, q.Seen+1, kv.Reply{Verdict: kv.Fenced})
+	s.verdict(q, q.Seen+1, store.Reply{Verdict: store.Fenced})
 	later := s.submit(underMaster(5, 2, put("c")))[0]
 	for _, c := range []*Call{first, behind, later} {
 		if codeOf(t, c) != Unavailable || !c.WasFenced() {

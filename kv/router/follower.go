@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -22,7 +22,7 @@ func PrefersFollowers(m *ring.Map) bool {
 // mayReadAtFollower reports whether the partition has a replica on ReadsAt that is worth asking.
 func (p *partition) mayReadAtFollower() bool {
 	a := p.actor
-	supported := a.maps.current.Level >= kv.StandaloneLevel || a.config.ReadsAtAnyLevel
+	supported := a.maps.current.Level >= store.StandaloneLevel || a.config.ReadsAtAnyLevel
 	isWanted := supported && !a.closed && PrefersFollowers(&a.maps.current.Map)
 	return isWanted && a.now >= p.followerPausedUntil && slices.Contains(p.owners, ring.NodeID(a.config.ReadsAt))
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -30,16 +30,16 @@ func (s *harness) requestTo(node actors.NodeID) sentRequest {
 }
 
 func TestWhichReadsStayAtTheLeader(t *testing.T) {
-	s := newFollowerHarness(t, kv.StandaloneLevel)
+	s := newFollowerHarness(t, store.StandaloneLevel)
 	s.submit(&Call{Ops: get("a").Ops, Linearizable: true}) // as a tracked read is
 	s.requestTo(1)
-	s = newFollowerHarness(t, kv.StandaloneLevel-1)
+	s = newFollowerHarness(t, store.StandaloneLevel-1)
 	s.submit(get("a"))
 	s.requestTo(1)
 }
 
 func TestAReadLeavesAFollowerThatDeclinesOrIsSilent(t *testing.T) {
-	s := newFollowerHarness(t, kv.StandaloneLevel)
+	s := newFollowerHarness(t, store.StandaloneLevel)
 	calls := s.submit(get("a"))
 	s.turnDown(s.requestTo(3), message.NotLeader, 1)
 	s.apply(s.requestTo(1))
@@ -55,7 +55,7 @@ func TestAReadLeavesAFollowerThatDeclinesOrIsSilent(t *testing.T) {
 
 func TestAReadWaitsLongerForAFollowerThatAnswersOtherReads(t *testing.T) {
 	for _, otherKey := range []string{"a", "b"} { // in the same partition, and in the other
-		s := newFollowerHarness(t, kv.StandaloneLevel)
+		s := newFollowerHarness(t, store.StandaloneLevel)
 		s.submit(get(otherKey))
 		earlier := s.requestTo(3)
 		later := s.submit(get("a"))
@@ -71,13 +71,13 @@ func TestAReadWaitsLongerForAFollowerThatAnswersOtherReads(t *testing.T) {
 }
 
 func TestLateConfirmationsShareTheNextRead(t *testing.T) {
-	s, done := newFollowerHarness(t, kv.StandaloneLevel), 0
+	s, done := newFollowerHarness(t, store.StandaloneLevel), 0
 	confirm := func() { s.deliver(0, &Confirmation{Partitions: []int{0}, Done: func() { done++ }}) }
 	for range 4 {
 		confirm()
 	}
 	for _, want := range []int{1, 4} {
-		s.verdict(s.requestTo(3), 10, kv.Reply{Verdict: kv.Applied})
+		s.verdict(s.requestTo(3), 10, store.Reply{Verdict: store.Applied})
 		if done != want {
 			t.Fatalf("%d confirmations are done, want %d", done, want)
 		}
@@ -91,11 +91,11 @@ func TestLateConfirmationsShareTheNextRead(t *testing.T) {
 }
 
 func TestANewValueEndsTheConfirmationOfOtherPartitions(t *testing.T) {
-	s, f := newFollowerHarness(t, kv.StandaloneLevel), &Confirmation{Partitions: []int{0, 1}, Ordered: true, Done: func() {}}
+	s, f := newFollowerHarness(t, store.StandaloneLevel), &Confirmation{Partitions: []int{0, 1}, Ordered: true, Done: func() {}}
 	for _, stamp := range []raft.Stamp{10, 20} {
 		s.deliver(0, f)
 		for _, q := range s.requests() {
-			s.verdict(q, stamp, kv.Reply{Verdict: kv.Applied})
+			s.verdict(q, stamp, store.Reply{Verdict: store.Applied})
 		}
 	}
 	for _, version := range []raft.Stamp{10, 11} {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/actorstest"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -99,7 +99,7 @@ func (s *harness) pass(d time.Duration) {
 type sentRequest struct {
 	to actors.NodeID
 	message.Request
-	kv.Command
+	store.Command
 }
 
 // requests returns what was sent to peers since it was last asked, and forgets
@@ -108,7 +108,7 @@ func (s *harness) requests() (list []sentRequest) {
 	s.Helper()
 	for _, m := range s.Sent {
 		if q, ok := m.Message.(message.Request); ok {
-			command, err := kv.DecodeCommand(q.Body)
+			command, err := store.DecodeCommand(q.Body)
 			if err != nil {
 				s.Fatal(err)
 			}
@@ -139,15 +139,15 @@ func (s *harness) quiet() {
 
 // apply answers a request as a store would that applied it.
 func (s *harness) apply(q sentRequest) {
-	results := make([]kv.Result, len(q.Ops))
+	results := make([]store.Result, len(q.Ops))
 	for i := range results {
-		results[i].Code = kv.OK
+		results[i].Code = store.OK
 	}
-	s.verdict(q, q.Seen+1, kv.Reply{Verdict: kv.Applied, Results: results})
+	s.verdict(q, q.Seen+1, store.Reply{Verdict: store.Applied, Results: results})
 }
 
 // verdict answers a request with what a store said at a stamp.
-func (s *harness) verdict(q sentRequest, at raft.Stamp, r kv.Reply) {
+func (s *harness) verdict(q sentRequest, at raft.Stamp, r store.Reply) {
 	s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Done, Body: r.AppendTo(nil), Stamp: at})
 }
 
@@ -164,15 +164,15 @@ func (s *harness) lead(search []sentRequest, leader actors.NodeID) {
 			s.Fatalf("%v is no search", q)
 		}
 		if q.to == leader {
-			s.verdict(q, q.Seen, kv.Reply{Verdict: kv.Applied})
+			s.verdict(q, q.Seen, store.Reply{Verdict: store.Applied})
 			return
 		}
 	}
 	s.Fatalf("node %v was not asked", leader)
 }
 
-func put(key string) *Call { return &Call{Ops: []kv.Op{{Kind: kv.Put, Key: []byte(key)}}} }
-func get(key string) *Call { return &Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte(key)}}} }
+func put(key string) *Call { return &Call{Ops: []store.Op{{Kind: store.Put, Key: []byte(key)}}} }
+func get(key string) *Call { return &Call{Ops: []store.Op{{Kind: store.Get, Key: []byte(key)}}} }
 
 // done reports whether the actor is through with a call.
 func done(c *Call) bool { return c.actor == nil }

@@ -1,6 +1,6 @@
 package router
 
-import "github.com/understudy-kv/understudy/kv"
+import "github.com/understudy-kv/understudy/kv/store"
 
 // A callKind says for whom a call runs. The router's own calls pass through the same stages as a caller's.
 type callKind uint8
@@ -43,7 +43,7 @@ func (p *partition) adopt(c *Call, kind callKind) {
 }
 
 // ownWrite queues a write of the router's own. A command without a session uses the partition's write session.
-func (p *partition) ownWrite(kind callKind, command kv.Command) *Call {
+func (p *partition) ownWrite(kind callKind, command store.Command) *Call {
 	c := &Call{Ops: command.Ops}
 	p.adopt(c, kind)
 	c.write = true

@@ -6,15 +6,15 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// From [kv.LargeLevel] on, no call makes a message much longer than ActorConfig.PieceBytes, except for the
+// From [store.LargeLevel] on, no call makes a message much longer than ActorConfig.PieceBytes, except for the
 // arguments of a read. A long command is uploaded into the log in pieces, and a long reply is downloaded from
 // the memory of the leader.
 
@@ -38,9 +38,9 @@ type preparation struct {
 	level        uint64
 	memoryBytes  int // what the command needs in a store; zero for the coordinator's commands, which it limits itself
 	write, grows bool
-	refusal      kv.Code  // see [kv.Op.Refusal]
-	command      [][]byte // encoded as large, without a session: the [kv.Command.Segments] of a write, or a whole read
-	whole        bool     // the call is not uploaded in pieces; see [partition.sendWhole]
+	refusal      store.Code // see [store.Op.Refusal]
+	command      [][]byte   // encoded as large, without a session: the [store.Command.Segments] of a write, or a whole read
+	whole        bool       // the call is not uploaded in pieces; see [partition.sendWhole]
 }
 
 // prepareBytes is the size from which a call is prepared.
@@ -60,7 +60,7 @@ func (c *Call) prepare(m *ring.Map) {
 		p.partition, p.invalid = c.locate(&l, len(m.Owners))
 	}
 	if p.invalid == nil {
-		command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
+		command := store.Command{Ops: c.Ops, Large: true, Scripts: store.ScriptTexts(c.Ops, true)}
 		p.level, p.write, p.grows = command.Level(), command.IsWrite(), command.Grows()
 		p.refusal, p.memoryBytes = refusalOfPieces(c.Ops), memoryOf(c.Ops)
 		if c.Imports { // the pieces take the place of the data that they become, which leaves one copy
@@ -76,18 +76,18 @@ func (c *Call) prepare(m *ring.Map) {
 	c.prepared = p
 }
 
-func memoryOf(ops []kv.Op) (bytes int) {
+func memoryOf(ops []store.Op) (bytes int) {
 	for i := 0; i < len(ops) && !ops[0].Kind.IsControl(); i++ {
 		bytes += ops[i].MemoryBytes()
 	}
 	return bytes
 }
 
-// refusalOfPieces returns the [kv.Op.Refusal] for the pieces of a command.
-func refusalOfPieces(ops []kv.Op) kv.Code {
+// refusalOfPieces returns the [store.Op.Refusal] for the pieces of a command.
+func refusalOfPieces(ops []store.Op) store.Code {
 	for i := range ops {
 		if ops[i].Forced && ops[i].Grows {
-			return kv.DiskFull
+			return store.DiskFull
 		}
 	}
 	return 0
@@ -97,17 +97,17 @@ func (c *Call) neededLevel() uint64 {
 	if c.prepared != nil {
 		return c.prepared.level
 	}
-	return kv.Command{Ops: c.Ops}.Level()
+	return store.Command{Ops: c.Ops}.Level()
 }
 
-// isLarge reports whether c is sent as a [kv.Command.Large]. Quick calls and batches are not, because a large
+// isLarge reports whether c is sent as a [store.Command.Large]. Quick calls and batches are not, because a large
 // command costs the store a background job. A quick read that exceeds the usual limits is restarted as a large one.
 func (c *Call) isLarge() bool {
 	if len(c.Ops) > 0 && c.Ops[0].Kind.IsControl() && !c.Ops[0].Batchable() {
-		return c.Ops[0].Kind != kv.Try // the step that releases a round's locks may be long
+		return c.Ops[0].Kind != store.Try // the step that releases a round's locks may be long
 	}
-	isBounded := len(c.Ops) == 1 && c.keyless() && c.Ops[0].Kind != kv.ChangeLibraries && c.Ops[0].Kind != kv.GetLibraries
-	if c.isBatch() || c.actor.maps.current.Level < kv.LargeLevel || isBounded {
+	isBounded := len(c.Ops) == 1 && c.keyless() && c.Ops[0].Kind != store.ChangeLibraries && c.Ops[0].Kind != store.GetLibraries
+	if c.isBatch() || c.actor.maps.current.Level < store.LargeLevel || isBounded {
 		return false
 	}
 	for i := range c.Ops {
@@ -129,17 +129,17 @@ func (c *Call) advanced() {
 	}
 }
 
-// An upload carries the command of a call into the log as [kv.Piece]s. Each piece is a call of the actor's own.
-// When all have arrived, the call itself is sent as their [kv.Join].
+// An upload carries the command of a call into the log as [store.Piece]s. Each piece is a call of the actor's own.
+// When all have arrived, the call itself is sent as their [store.Join].
 type upload struct {
 	call       *Call
 	bytes      int      // the length of the command
 	segments   [][]byte // the segments that are not sent in full
 	offset     int      // how much of the first segment was sent
 	pieceBytes int
-	session    kv.Session // without a serial
-	sent       int        // how many pieces were sent
-	open       []*Call    // pieces that are not answered
+	session    store.Session // without a serial
+	sent       int           // how many pieces were sent
+	open       []*Call       // pieces that are not answered
 }
 
 func (u *upload) pieces() int { return (u.bytes + u.pieceBytes - 1) / u.pieceBytes }
@@ -168,16 +168,16 @@ func (a *Actor) needsUpload(c *Call) bool {
 	switch {
 	case c.prepared != nil && c.prepared.whole:
 		return false
-	case c.ticket != nil || a.maps.current.Level < kv.LargeLevel:
+	case c.ticket != nil || a.maps.current.Level < store.LargeLevel:
 		return false
-	case len(c.Ops) == 1 && c.Ops[0].Kind == kv.Step: // a leader must see that it releases locks, so it is never split
+	case len(c.Ops) == 1 && c.Ops[0].Kind == store.Step: // a leader must see that it releases locks, so it is never split
 		return false
-	case len(c.Ops) > 1 && c.Ops[0].Kind == kv.Step && c.partition.distance.isFar(): // pieces would cost the round more round trips
+	case len(c.Ops) > 1 && c.Ops[0].Kind == store.Step && c.partition.distance.isFar(): // pieces would cost the round more round trips
 		return size > max(2*a.config.PieceBytes, a.config.Scale.Bytes(maxFarBytes))
 	case c.write:
 		return size > 2*a.config.PieceBytes
 	default:
-		return size > kv.MaxCommandBytes
+		return size > store.MaxCommandBytes
 	}
 }
 
@@ -197,14 +197,14 @@ func (p *partition) beginUpload(ctx actors.Context, c *Call) {
 		call:       c,
 		bytes:      bytes,
 		segments:   c.prepared.command,
-		pieceBytes: max(usualBytes, bytes/(kv.MaxSessionWindow-2)+1),
-		session:    kv.Session{ID: max(ctx.Rand(), 1)},
+		pieceBytes: max(usualBytes, bytes/(store.MaxSessionWindow-2)+1),
+		session:    store.Session{ID: max(ctx.Rand(), 1)},
 	}
 	id := &c.upload.session.ID
 	if a.config.AsUser && c.prepared.grows {
-		*id |= kv.GrowingUpload
+		*id |= store.GrowingUpload
 	} else if a.config.AsUser {
-		*id = max(*id&^kv.GrowingUpload, 2)
+		*id = max(*id&^store.GrowingUpload, 2)
 	}
 	c.moveTo(uploading)
 	p.uploads = append(p.uploads, c.upload)
@@ -242,16 +242,16 @@ func (p *partition) continueUpload(c *Call) {
 	u := c.upload
 	window := max(uploadWindow, p.strideBytes(0)/p.actor.config.Scale.Bytes(uploadPieceBytes)+1)
 	for len(u.open) < window && u.sent < u.pieces() {
-		op := kv.PieceOp(u.nextPiece(), c.prepared.level)
+		op := store.PieceOp(u.nextPiece(), c.prepared.level)
 		u.sent++
 		op.Grows, op.Refusal, op.Offset = c.prepared.grows, c.prepared.refusal, int64(c.prepared.memoryBytes)
-		piece := p.ownWrite(pieceOfUpload, kv.Command{Session: u.header(u.sent, 0), Ops: []kv.Op{op}})
+		piece := p.ownWrite(pieceOfUpload, store.Command{Session: u.header(u.sent, 0), Ops: []store.Op{op}})
 		piece.whole, piece.Done = c, u.pieceDone
 		piece.moveTo(awaitingWindow)
 		u.open = append(u.open, piece)
 	}
 	if len(u.open) == 0 {
-		join := kv.Command{Large: true, Session: u.header(u.sent+1, u.sent), Ops: []kv.Op{{Kind: kv.Join}}}
+		join := store.Command{Large: true, Session: u.header(u.sent+1, u.sent), Ops: []store.Op{{Kind: store.Join}}}
 		join.After, join.Assumes = p.actor.publishedBefore(c), c.assumedLayout()
 		join.MasterEpoch = c.MasterEpoch
 		c.body = join.AppendTo(nil)
@@ -260,14 +260,14 @@ func (p *partition) continueUpload(c *Call) {
 	}
 }
 
-func (u *upload) header(serial, acked int) kv.Session {
-	return kv.Session{ID: u.session.ID, Born: u.session.Born, Serial: uint64(serial), Acked: uint64(acked)}
+func (u *upload) header(serial, acked int) store.Session {
+	return store.Session{ID: u.session.ID, Born: u.session.Born, Serial: uint64(serial), Acked: uint64(acked)}
 }
 
 // acknowledge lets the store free the pieces or the long reply that it keeps for a session.
-func (p *partition) acknowledge(s kv.Session) {
+func (p *partition) acknowledge(s store.Session) {
 	if a := p.actor; !a.closed && !a.isLockedOut() {
-		c := p.ownWrite(acknowledgement, kv.Command{Session: s})
+		c := p.ownWrite(acknowledgement, store.Command{Session: s})
 		a.timers.set(&c.deadline, c, a.deadlineAfter(0))
 	}
 }
@@ -277,7 +277,7 @@ func (p *partition) acknowledge(s kv.Session) {
 func (p *partition) acknowledgeLongReply(s *writeSession) {
 	a := p.actor
 	if p != a.coordinator || s.full(a.config.Scale) {
-		p.acknowledge(kv.Session{})
+		p.acknowledge(store.Session{})
 		return
 	}
 	serial := s.begin()
@@ -301,8 +301,8 @@ func (u *upload) pieceDone(piece *Call) {
 		a.failOverloaded(c, errors.Unwrap(err))
 	case err != nil:
 		a.fail(c, errors.Unwrap(err))
-	case piece.Results[0].Code != kv.OK: // there is no space, but operations that need none still run
-		reduced := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
+	case piece.Results[0].Code != store.OK: // there is no space, but operations that need none still run
+		reduced := store.Command{Ops: c.Ops, Large: true, Scripts: store.ScriptTexts(c.Ops, true)}.Refusing(piece.Results[0].Code)
 		c.prepared.command, c.prepared.grows = reduced.Segments(), false
 		c.prepared.refusal = refusalOfPieces(reduced.Ops)
 		a.restart(c, uploadFailed)
@@ -342,11 +342,11 @@ func (a *Actor) endUpload(c *Call) {
 	c.partition.endTurn(u)
 }
 
-// sendWhole restarts an upload as a single message, because its partition has yet to reach [kv.LargeLevel]. It reports
+// sendWhole restarts an upload as a single message, because its partition has yet to reach [store.LargeLevel]. It reports
 // false if the command itself needs that feature level.
 func (p *partition) sendWhole(c *Call) bool {
 	c.obstacle = premature
-	if c.neededLevel() >= kv.LargeLevel {
+	if c.neededLevel() >= store.LargeLevel {
 		return false
 	}
 	c.prepared.whole, c.obstacle = true, noAnswer

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -13,14 +13,14 @@ const testPieceBytes = 100
 
 func newLargeHarness(t *testing.T) *harness {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true, PieceBytes: testPieceBytes}), testMap()
-	m.Level = kv.LargeLevel
+	m.Level = store.LargeLevel
 	s.deliver(1, m)
 	s.Sent = nil
 	return s
 }
 
 func longPut(bytes int) *Call {
-	return &Call{Ops: []kv.Op{{Kind: kv.Put, Key: []byte("k"), Value: make([]byte, bytes)}}}
+	return &Call{Ops: []store.Op{{Kind: store.Put, Key: []byte("k"), Value: make([]byte, bytes)}}}
 }
 
 // holdsNothing answers what the actor sends to tidy up, and fails the test if anything is left then.
@@ -48,7 +48,7 @@ func TestUploadOutlastsTheTimeoutWhileItAdvances(t *testing.T) {
 		s.pass(90 * time.Millisecond)
 		s.apply(q)
 	}
-	if whole, err := kv.DecodeCommand(encoded); c.Err != nil || err != nil || len(whole.Ops[0].Value) != 100*testPieceBytes {
+	if whole, err := store.DecodeCommand(encoded); c.Err != nil || err != nil || len(whole.Ops[0].Value) != 100*testPieceBytes {
 		t.Errorf("the call ends with %v, and its pieces are %v, %v", c.Err, whole, err)
 	}
 	s.holdsNothing()
@@ -69,7 +69,7 @@ func TestUnfinishedUploadHasNoEffectAndIsFreed(t *testing.T) {
 
 func TestAbandonedUploadLeavesNoTimer(t *testing.T) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true}), testMap()
-	m.Level = kv.LargeLevel
+	m.Level = store.LargeLevel
 	s.deliver(1, m)
 	c := s.submit(longPut(8 << 20))[0]
 	if c.partition.queues[awaitingWindow].count == 0 || len(s.requests()) == 0 {
@@ -84,7 +84,7 @@ func TestAbandonedUploadLeavesNoTimer(t *testing.T) {
 }
 
 // applyUntil applies requests until one begins with an operation of some kind, and returns that request.
-func (s *harness) applyUntil(kind kv.Kind) sentRequest {
+func (s *harness) applyUntil(kind store.Kind) sentRequest {
 	s.Helper()
 	for open := s.requests(); len(open) > 0; open = append(open[1:], s.requests()...) {
 		if q := open[0]; len(q.Ops) > 0 && q.Ops[0].Kind == kind {
@@ -103,16 +103,16 @@ func TestJoinNeedsNoRoomForItsData(t *testing.T) {
 	s.submit(put("waiting"))
 	s.request()
 	s.submit(longPut(10 * testPieceBytes))
-	s.applyUntil(kv.Join)
+	s.applyUntil(store.Join)
 }
 
 func TestUploadStartsAgainInANewSession(t *testing.T) {
-	for verdict, kind := range map[kv.Verdict]kv.Kind{kv.SessionExpired: kv.Piece, kv.PiecesLost: kv.Join} {
+	for verdict, kind := range map[store.Verdict]store.Kind{store.SessionExpired: store.Piece, store.PiecesLost: store.Join} {
 		s := newLargeHarness(t)
 		c := s.submit(longPut(3 * testPieceBytes))[0]
 		first := s.applyUntil(kind)
 		s.respond(first, replyWith(verdict))
-		join := s.applyUntil(kv.Join)
+		join := s.applyUntil(store.Join)
 		if join.Session.ID == first.Session.ID {
 			t.Errorf("after %v, the Join is still in the session %v", verdict, join.Session)
 		}
@@ -122,19 +122,19 @@ func TestUploadStartsAgainInANewSession(t *testing.T) {
 	}
 }
 
-// Below [kv.CorrectionLevel], a full leader replaces a piece by a marker that meets the locks of the round's previous
+// Below [store.CorrectionLevel], a full leader replaces a piece by a marker that meets the locks of the round's previous
 // attempt, so the step must continue without its writes. Later, a blocked piece has only waited for working memory.
 func TestBlockedPieceOfAStep(t *testing.T) {
-	for level, keepsWrites := range map[uint64]bool{kv.CorrectionLevel - 1: false, kv.Level: true} {
+	for level, keepsWrites := range map[uint64]bool{store.CorrectionLevel - 1: false, store.Level: true} {
 		s, m := newLargeHarness(t), testMap()
 		m.Epoch, m.Level = m.Epoch+1, level
 		s.deliver(1, m)
 		s.Sent = nil
-		header := kv.StepHeader{ID: kv.StepID{Epoch: 1, Round: 1, Attempt: 2}}
-		c := s.submit(&Call{Ops: append([]kv.Op{header.Op(kv.Step)}, longPut(10*testPieceBytes).Ops...)})[0]
-		s.respond(s.applyUntil(kv.Piece), refusal(message.Blocked))
+		header := store.StepHeader{ID: store.StepID{Epoch: 1, Round: 1, Attempt: 2}}
+		c := s.submit(&Call{Ops: append([]store.Op{header.Op(store.Step)}, longPut(10*testPieceBytes).Ops...)})[0]
+		s.respond(s.applyUntil(store.Piece), refusal(message.Blocked))
 		s.pass(100 * time.Millisecond)
-		if piece := s.applyUntil(kv.Piece); piece.Ops[0].Grows != keepsWrites {
+		if piece := s.applyUntil(store.Piece); piece.Ops[0].Grows != keepsWrites {
 			t.Errorf("at level %d, the step continues with %v", level, piece.Command)
 		}
 		if done(c) {
@@ -146,9 +146,9 @@ func TestBlockedPieceOfAStep(t *testing.T) {
 func TestJoinOfLostPiecesIsNotSentAsTheWholeCommand(t *testing.T) {
 	s := newLargeHarness(t)
 	c := s.submit(longPut(3 * testPieceBytes))[0]
-	s.respond(s.applyUntil(kv.Join), replyWith(kv.PiecesLost))
-	s.respond(s.applyUntil(kv.Piece), refusal(message.Premature))
-	s.apply(s.applyUntil(kv.Put))
+	s.respond(s.applyUntil(store.Join), replyWith(store.PiecesLost))
+	s.respond(s.applyUntil(store.Piece), refusal(message.Premature))
+	s.apply(s.applyUntil(store.Put))
 	s.expectCode(0, c)
 }
 
@@ -158,7 +158,7 @@ func TestUploadIsSentWholeToAStoreThatIsNotUpgraded(t *testing.T) {
 	s.deliver(1, message.Response{ID: s.requests()[0].ID, Outcome: message.Overloaded, Body: []byte(message.Premature)})
 	for _, q := range s.requests() {
 		s.apply(q)
-		if len(q.Ops) > 0 && q.Ops[0].Kind != kv.Put {
+		if len(q.Ops) > 0 && q.Ops[0].Kind != store.Put {
 			t.Errorf("sent %v", q.Command)
 		}
 	}
@@ -171,15 +171,15 @@ func TestUploadIsSentWholeToAStoreThatIsNotUpgraded(t *testing.T) {
 // The map may announce a level before a partition has reached it.
 func TestUploadWaitsForTheLevelOfItsCommand(t *testing.T) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true, PieceBytes: testPieceBytes}), testMap()
-	m.Level = kv.ApplicationLevel
+	m.Level = store.ApplicationLevel
 	s.deliver(1, m)
 	s.Sent = nil
-	store, c := kv.New(), longPut(10*testPieceBytes)
-	store.Apply(1, kv.RaiseCommand(kv.ApplicationLevel-1))
+	state, c := store.New(), longPut(10*testPieceBytes)
+	state.Apply(1, store.RaiseCommand(store.ApplicationLevel-1))
 	c.Ops[0].DB = 1
 	s.submit(c)
 	for _, q := range s.requests() {
-		if !store.Premature(q.Body) {
+		if !state.Premature(q.Body) {
 			t.Fatalf("a store without databases accepts %v", q.Command)
 		}
 		s.deliver(1, message.Response{ID: q.ID, Outcome: message.Overloaded, Body: []byte(message.Premature)})
@@ -215,9 +215,9 @@ func TestNoticesRestartOnlyTheDefaultTimeout(t *testing.T) {
 func TestReadBeyondTheUsualLimitsIsRepeatedAndDownloaded(t *testing.T) {
 	s := newLargeHarness(t)
 	c := s.submit(get("k"))[0]
-	s.verdict(s.request(), 1, kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OnlyRanges, Number: kv.MaxValueBytes + 1}}})
+	s.verdict(s.request(), 1, store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OnlyRanges, Number: store.MaxValueBytes + 1}}})
 	value := bytes.Repeat([]byte("0123456"), 50)
-	body := kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: value}}}.AppendTo(nil)
+	body := store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK, Value: value}}}.AppendTo(nil)
 	for _, handle := range []uint64{7, 8} { // the first download is lost after two pieces
 		q := s.request()
 		if !q.Large || q.Download != 0 {

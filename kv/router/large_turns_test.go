@@ -4,14 +4,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A leader whose memory is short holds back the pieces of every upload but the oldest. The newer upload waits for longer than
 // its timeout.
 func TestLongUploadsTakeTurns(t *testing.T) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true, Timeout: 600 * time.Millisecond}), testMap()
-	m.Level = kv.LargeLevel
+	m.Level = store.LargeLevel
 	s.deliver(1, m)
 	s.Sent = nil
 	calls := s.submit(longPut(prepareBytes), longPut(prepareBytes))
@@ -21,10 +21,10 @@ func TestLongUploadsTakeTurns(t *testing.T) {
 			t.Fatal("the uploads have stalled")
 		}
 		q := open[0]
-		if len(q.Ops) > 0 && q.Ops[0].Kind == kv.Piece && q.Session.ID != admitted {
+		if len(q.Ops) > 0 && q.Ops[0].Kind == store.Piece && q.Session.ID != admitted {
 			t.Fatalf("after %v, a piece of the newer upload takes the window from the older upload", s.Time-began)
 		}
-		if len(q.Ops) > 0 && q.Ops[0].Kind == kv.Join && !done(calls[1]) {
+		if len(q.Ops) > 0 && q.Ops[0].Kind == store.Join && !done(calls[1]) {
 			admitted = calls[1].upload.session.ID
 		}
 		s.pass(90 * time.Millisecond)

@@ -2,13 +2,13 @@ package router
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // A router routes by the newest [ring.Layout] that it has seen, which may be outdated. That is safe, because a store
-// answers [kv.Misplaced] unless it owns the keys. The answer is the final outcome of a serial, and brings the store's
+// answers [store.Misplaced] unless it owns the keys. The answer is the final outcome of a serial, and brings the store's
 // layout. A write is repeated at its old partition until it has an answer, so write sessions never move.
 
 // Map returns the newest cluster map, with the newest layout. It must not be changed.
@@ -57,9 +57,9 @@ func (p *partition) handleMisplaced(ctx actors.Context, from actors.NodeID, c *C
 	case c.ticket != nil:
 		a.finish(c, errMoved)
 	case why == misplaced && c.keyless() && c.Partition != Everywhere:
-		c.Results = make([]kv.Result, len(c.Ops))
+		c.Results = make([]store.Result, len(c.Ops))
 		for i := range c.Results {
-			c.Results[i].Code = kv.Elsewhere
+			c.Results[i].Code = store.Elsewhere
 		}
 		a.finish(c, nil)
 	default:
@@ -89,7 +89,7 @@ func (c *Call) moveHome(p *partition) {
 	p.pending.add(c)
 }
 
-// assumedLayout returns the [kv.Command.Assumes] of a call.
+// assumedLayout returns the [store.Command.Assumes] of a call.
 func (c *Call) assumedLayout() (assumes uint64) {
 	switch {
 	case c.partition == c.actor.coordinator:

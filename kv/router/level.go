@@ -2,7 +2,7 @@ package router
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A call waits in awaitingLevel while the cluster lacks its feature level. The map gets a new level first, and the
@@ -13,7 +13,7 @@ import (
 // release would log the command and reject it as invalid, and another copy could still run later.
 func (a *Actor) isPremature(c *Call) bool {
 	level := a.maps.current.Level
-	return level < kv.Level && (c.neededLevel() > max(level, kv.FirstLevel) || (c.partition == a.coordinator && level < kv.KeyspaceLevel))
+	return level < store.Level && (c.neededLevel() > max(level, store.FirstLevel) || (c.partition == a.coordinator && level < store.KeyspaceLevel))
 }
 
 // holdBack keeps a premature call until the next map, which is asked for soon.
@@ -29,7 +29,7 @@ func (a *Actor) holdBack(c *Call) {
 // because an application treats the limit as it treats any other. The first level of a new cluster is about to rise.
 func (a *Actor) exceedsKeyLimit(c *Call) bool {
 	m := &a.maps.current
-	if m.Level >= kv.LimitsLevel || (m.Level <= kv.FirstLevel && m.Elastic()) {
+	if m.Level >= store.LimitsLevel || (m.Level <= store.FirstLevel && m.Elastic()) {
 		return false
 	}
 	for i := range c.Ops {

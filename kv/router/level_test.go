@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/actorstest"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -15,9 +15,9 @@ import (
 func TestCallsWaitForTheirLevel(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	expiring := func(key string, timeout time.Duration) *Call {
-		return &Call{Ops: []kv.Op{{Kind: kv.PutExpiring, Key: []byte(key), TTL: 1}}, Stream: 1, Timeout: timeout}
+		return &Call{Ops: []store.Op{{Kind: store.PutExpiring, Key: []byte(key), TTL: 1}}, Stream: 1, Timeout: timeout}
 	}
-	behind := &Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("b")}}, Stream: 1, Timeout: time.Minute}
+	behind := &Call{Ops: []store.Op{{Kind: store.Get, Key: []byte("b")}}, Stream: 1, Timeout: time.Minute}
 	calls := s.submit(expiring("a", time.Second), expiring("b", time.Minute), behind)
 	s.pass(2 * time.Second)
 	if !slices.ContainsFunc(s.Sent, func(m actorstest.Sent) bool { return m.Message == wire.MapRequest{} }) {
@@ -29,9 +29,9 @@ func TestCallsWaitForTheirLevel(t *testing.T) {
 	m := testMap()
 	s.deliver(1, m)
 	s.quiet()
-	m.Level = kv.TypesLevel
+	m.Level = store.TypesLevel
 	s.deliver(1, m)
-	if q := s.request(); q.Ops[0].Kind != kv.PutExpiring {
+	if q := s.request(); q.Ops[0].Kind != store.PutExpiring {
 		t.Errorf("sent %v", q.Command)
 	}
 }
@@ -41,11 +41,11 @@ func TestPrematureCallsDelayNoOtherWrites(t *testing.T) {
 	for _, once := range []bool{true, false} {
 		s := newNewestHarness(t, 1)
 		s.actor.config.Once = once
-		store := kv.New()
+		state := store.New()
 		serve := func() {
 			for requests := s.requests(); len(requests) > 0; requests = s.requests() {
 				for _, q := range requests {
-					if store.Premature(q.Body) {
+					if state.Premature(q.Body) {
 						s.respond(q, refusal(message.Premature))
 					} else {
 						s.apply(q)
@@ -71,7 +71,7 @@ func TestPrematureCallsDelayNoOtherWrites(t *testing.T) {
 			t.Fatalf("the premature call has ended with %v", early.Err)
 		}
 
-		store.Apply(1, kv.RaiseCommand(kv.Level))
+		state.Apply(1, store.RaiseCommand(store.Level))
 		s.deliver(1, s.actor.maps.current)
 		s.pass(s.actor.config.Silence)
 		serve()
@@ -88,8 +88,8 @@ func TestPrematureBatchInDoubtIsNotRestartedIfItHasRun(t *testing.T) {
 	s.respond(s.leaveInDoubt(first), refusal(message.Premature))
 	voided := s.request()
 	s.expectSameSerial(first, voided)
-	ok := kv.Result{Code: kv.OK}
-	s.respond(voided, replyWith(kv.Applied, ok, ok))
+	ok := store.Result{Code: store.OK}
+	s.respond(voided, replyWith(store.Applied, ok, ok))
 	s.expectCode(0, calls...)
 	s.holdsNothing()
 }

@@ -4,13 +4,13 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Traces of two processes are compared, so that no address of memory may be in them.
 func TestMessagesPrintTheirContent(t *testing.T) {
-	call := &router.Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("a")}, {Kind: kv.Delete, Key: []byte("b")}}}
+	call := &router.Call{Ops: []store.Op{{Kind: store.Get, Key: []byte("a")}, {Kind: store.Delete, Key: []byte("b")}}}
 	for _, c := range []struct {
 		message interface{ String() string }
 		want    string

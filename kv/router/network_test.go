@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/hollywood"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -80,7 +80,7 @@ func TestAllNodesReplaced(t *testing.T) {
 			} else {
 				serveMap(t, one.Addr().String(), 7, 4)
 			}
-			go c.Do(ctx, kv.Op{Kind: kv.Put, Key: []byte("k")})
+			go c.Do(ctx, store.Op{Kind: store.Put, Key: []byte("k")})
 			for ; c.Map().Epoch != 4; time.Sleep(10 * time.Millisecond) {
 				if ctx.Err() != nil {
 					t.Fatalf("the map is %+v", c.Map())

@@ -3,7 +3,7 @@ package router
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -51,11 +51,11 @@ const (
 // messageQueue, plus a partition's number, stands for a key that all messages of that partition share.
 const messageQueue = 1
 
-// orderScope returns the scope of c. Below [kv.TypesLevel], calls that wait for each other cannot share a command, so a
+// orderScope returns the scope of c. Below [store.TypesLevel], calls that wait for each other cannot share a command, so a
 // wide scope would cost each call a round trip.
 func (a *Actor) orderScope(c *Call) orderScope {
 	switch {
-	case !c.Pipelined || a.maps.current.Level < kv.TypesLevel:
+	case !c.Pipelined || a.maps.current.Level < store.TypesLevel:
 		return byKey
 	case !a.hasOnePartition() && !c.ByPartition:
 		return byTag

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -16,7 +16,7 @@ import (
 func streamed(stream uint64, keys ...string) *Call {
 	c := &Call{Stream: stream}
 	for _, key := range keys {
-		c.Ops = append(c.Ops, kv.Op{Kind: kv.Put, Key: []byte(key)})
+		c.Ops = append(c.Ops, store.Op{Kind: store.Put, Key: []byte(key)})
 	}
 	return c
 }
@@ -128,7 +128,7 @@ func TestStreamOrderMatchesModel(t *testing.T) {
 		if rng.IntN(2) == 0 && len(waiting) < 12 {
 			c := streamed(1)
 			for range 1 + rng.IntN(3) {
-				c.Ops = append(c.Ops, kv.Op{Key: []byte{byte(rng.IntN(4))}})
+				c.Ops = append(c.Ops, store.Op{Key: []byte{byte(rng.IntN(4))}})
 			}
 			o.add(c, byKey)
 			waiting = append(waiting, c)
@@ -147,7 +147,7 @@ func TestStreamOrderMatchesModel(t *testing.T) {
 }
 
 func (c *Call) shares(other *Call) bool {
-	return slices.ContainsFunc(c.Ops, func(op kv.Op) bool {
-		return slices.ContainsFunc(other.Ops, func(o kv.Op) bool { return string(o.Key) == string(op.Key) })
+	return slices.ContainsFunc(c.Ops, func(op store.Op) bool {
+		return slices.ContainsFunc(other.Ops, func(o store.Op) bool { return string(o.Key) == string(op.Key) })
 	})
 }

@@ -1,6 +1,6 @@
 package router
 
-import "github.com/understudy-kv/understudy/kv"
+import "github.com/understudy-kv/understudy/kv/store"
 
 // The calls of a stream with [Call.Ordered] stand in one queue, and one run of them is under way at a time. A run is
 // the calls at the front of that queue, within the limits of a batch:
@@ -23,7 +23,7 @@ const tripsPerWindow = 8
 
 // keepsOrder reports whether c is ordered with all others of its stream.
 func (a *Actor) keepsOrder(c *Call) bool {
-	return c.Ordered && c.Pipelined && a.maps.current.Level >= kv.KeyspaceLevel
+	return c.Ordered && c.Pipelined && a.maps.current.Level >= store.KeyspaceLevel
 }
 
 // isOnlyOrdered reports whether c stands in the queue of its whole stream, and in no other.
@@ -130,7 +130,7 @@ func (a *Actor) mayJoinRun(first, c *Call) bool {
 	case first.write:
 		return c.batchable(true) && (c.home == a.coordinator || !c.publishes()) // a round would move its message to partition 0
 	default:
-		return c.mayReadTwice() && c.Ops[0].Kind != kv.Begin && first.readsLike(c)
+		return c.mayReadTwice() && c.Ops[0].Kind != store.Begin && first.readsLike(c)
 	}
 }
 

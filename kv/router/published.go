@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A router remembers where its calls have published, and names those positions in each later call that may publish.
@@ -19,12 +19,12 @@ const (
 
 // A publication is the newest entry of a partition in which a call has published.
 type publication struct {
-	kv.MessagePosition
+	store.MessagePosition
 	noted time.Duration
 }
 
-// notePublished records the [kv.Reply.Published] of a reply.
-func (a *Actor) notePublished(positions []kv.MessagePosition) {
+// notePublished records the [store.Reply.Published] of a reply.
+func (a *Actor) notePublished(positions []store.MessagePosition) {
 	for _, at := range positions {
 		if i := slices.IndexFunc(a.published, func(p publication) bool { return p.Partition == at.Partition }); i >= 0 {
 			at.Stamp = max(at.Stamp, a.published[i].Stamp)
@@ -36,9 +36,9 @@ func (a *Actor) notePublished(positions []kv.MessagePosition) {
 	}
 }
 
-// publishedBefore returns the [kv.Command.After] of a call that is sent now.
-func (a *Actor) publishedBefore(c *Call) (after []kv.MessagePosition) {
-	if len(a.published) == 0 || !c.write || !(c.publishes() || kv.HasScript(c.Ops)) {
+// publishedBefore returns the [store.Command.After] of a call that is sent now.
+func (a *Actor) publishedBefore(c *Call) (after []store.MessagePosition) {
+	if len(a.published) == 0 || !c.write || !(c.publishes() || store.HasScript(c.Ops)) {
 		return nil
 	}
 	a.published = slices.DeleteFunc(a.published, func(p publication) bool { return a.now-p.noted > publishedLifetime })
@@ -51,4 +51,4 @@ func (a *Actor) publishedBefore(c *Call) (after []kv.MessagePosition) {
 }
 
 // KeepsMessageOrder reports whether the cluster has the feature level at which rounds order their messages and TIME.
-func (a *Actor) KeepsMessageOrder() bool { return a.maps.current.Level >= kv.CorrectionLevel }
+func (a *Actor) KeepsMessageOrder() bool { return a.maps.current.Level >= store.CorrectionLevel }

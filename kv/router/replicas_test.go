@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -16,7 +16,7 @@ import (
 // newSessionHarness returns a harness whose actor prefers node 3, a follower.
 func newSessionHarness(t *testing.T) *harness {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Zone: "near"}), testMap()
-	m.Level, m.Members[2].Zone = kv.SessionLevel, "near"
+	m.Level, m.Members[2].Zone = store.SessionLevel, "near"
 	s.deliver(1, m)
 	s.Sent = nil
 	return s
@@ -37,7 +37,7 @@ func (s *harness) sessionRead(to actors.NodeID, reached raft.Stamp) sentRequest 
 }
 
 func (s *harness) observe(q sentRequest, stamp raft.Stamp) {
-	body := kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil)
+	body := store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK}}}.AppendTo(nil)
 	s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Body: body, Stamp: stamp + 10, Observed: stamp})
 }
 
@@ -81,13 +81,13 @@ func TestSessionsShareOneRequestPerAnnouncement(t *testing.T) {
 	s.submitIn(caughtUpSession(2), get("a"))
 	s.quiet()
 
-	s.verdict(first, 50, kv.Reply{Verdict: kv.Applied})
+	s.verdict(first, 50, store.Reply{Verdict: store.Applied})
 	sent := s.requests()
 	if len(sent) != 2 || sent[0].Reached+sent[1].Reached != 50 {
 		t.Fatalf("sent %v; want the early read at 50, and a second request to the leader", sent)
 	}
 	second := sent[slices.IndexFunc(sent, func(q sentRequest) bool { return q.Reached == 0 })]
-	s.verdict(second, 70, kv.Reply{Verdict: kv.Applied})
+	s.verdict(second, 70, store.Reply{Verdict: store.Applied})
 	s.sessionRead(3, 70)
 	s.submitIn(caughtUpSession(2), get("a"))
 	s.sessionRead(3, 70)
@@ -111,7 +111,7 @@ func TestTokenAheadOfTheClockIsVerified(t *testing.T) {
 		if check.Seen >= position {
 			t.Fatalf("the unverified position reached a replica: %v", check.Request)
 		}
-		s.verdict(check, applied, kv.Reply{Verdict: kv.Applied})
+		s.verdict(check, applied, store.Reply{Verdict: store.Applied})
 		if applied == position {
 			s.sessionRead(3, position)
 		} else {
@@ -126,10 +126,10 @@ func TestTokenAheadOfTheClockIsVerified(t *testing.T) {
 func TestTokenMayComeFromAnAddedGroup(t *testing.T) {
 	const position = 200 * day
 	s, m := newHarnessWithoutMap(t, ActorConfig{}), testMap()
-	m.Level = kv.LayoutLevel
+	m.Level = store.LayoutLevel
 	s.deliver(1, m)
 	c := s.submitIn(NewSession(SessionConfig{After: token{7, position}.String()}), get("a"))
-	s.verdict(s.request(), position-1, kv.Reply{Verdict: kv.Applied})
+	s.verdict(s.request(), position-1, store.Reply{Verdict: store.Applied})
 	s.pass(time.Millisecond)
 	m.Epoch, m.Added = 2, 1
 	m.Owners, m.Leaders = append(m.Owners, m.Owners[0]), []ring.NodeID{1, 2}
@@ -137,7 +137,7 @@ func TestTokenMayComeFromAnAddedGroup(t *testing.T) {
 	if c.Err != nil {
 		t.Fatalf("the token was rejected before all groups were asked: %v", c.Err)
 	}
-	s.verdict(s.request(), position, kv.Reply{Verdict: kv.Applied})
+	s.verdict(s.request(), position, store.Reply{Verdict: store.Applied})
 	if read := s.request(); read.Reached != position {
 		t.Errorf("sent %v, want a read at the token's position", read.Request)
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -15,7 +15,7 @@ import (
 type request struct {
 	id         uint64        // its key in [Actor.requests]; zero until the first send
 	body       []byte        // the encoded command; nil until the first send, except in an upload
-	large      bool          // the body is a [kv.Command.Large]
+	large      bool          // the body is a [store.Command.Large]
 	voided     bool          // see [request.void]
 	belowLevel bool          // it was voided because the partition lacks its feature level
 	session    *writeSession // nil until the first send, and for reads and uploads
@@ -48,7 +48,7 @@ func (q *request) refused(once bool) bool {
 // void takes the operations out of a write that has a serial. The store answers the next copy with the reply to an
 // earlier copy. If there was none, it answers without results, and never runs the serial.
 func (q *request) void() {
-	q.body = kv.Command{Session: q.session.header(q.serial)}.AppendTo(nil)
+	q.body = store.Command{Session: q.session.header(q.serial)}.AppendTo(nil)
 	q.voided = true
 }
 
@@ -58,7 +58,7 @@ func (p *partition) nextCopy(c *Call, to actors.NodeID) (q message.Request, ok b
 	a := p.actor
 	if c.body == nil {
 		c.body, c.firstStamp = a.encode(c), a.lastStamp
-		if len(c.body) > kv.MaxCommandBytes {
+		if len(c.body) > store.MaxCommandBytes {
 			a.reject(c, errTooLarge)
 			return q, false
 		}
@@ -97,7 +97,7 @@ func (a *Actor) encode(c *Call) []byte {
 	if c.large && c.prepared != nil && len(c.prepared.command) == 1 && c.session == nil && assumes == 0 && c.MasterEpoch == 0 {
 		return c.prepared.command[0]
 	}
-	command := kv.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c), Assumes: assumes}
+	command := store.Command{Ops: c.Ops, Large: c.large, Scripts: c.scriptTexts(), After: a.publishedBefore(c), Assumes: assumes}
 	command.MasterEpoch = c.MasterEpoch
 	if c.session != nil {
 		command.Session = c.session.header(c.serial)

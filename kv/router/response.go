@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -96,11 +96,11 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 			a.finish(c, errParked)
 		}
 	case locked:
-		if c.isPieceOfStep() && a.maps.current.Level < kv.CorrectionLevel {
+		if c.isPieceOfStep() && a.maps.current.Level < store.CorrectionLevel {
 			// A piece meets a lock only below that level, if a full leader has replaced it by the marker of its refusal.
 			// An earlier step of the same round may hold that lock, which would then never be released. At higher levels,
 			// this answer means that the piece has waited for working memory.
-			c.Results = []kv.Result{{Code: kv.OutOfMemory}}
+			c.Results = []store.Result{{Code: store.OutOfMemory}}
 			a.finish(c, nil)
 		} else {
 			p.retryBlocked(from, c)
@@ -114,7 +114,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 	}
 }
 
-func (c *Call) isPieceOfStep() bool { return c.isPiece() && c.whole.Ops[0].Kind == kv.Step }
+func (c *Call) isPieceOfStep() bool { return c.isPiece() && c.whole.Ops[0].Kind == store.Step }
 
 // handleOverload retries a call that the leader cannot take now, or fails it if waiting would not help.
 func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Call, refusal answer) {
@@ -126,7 +126,7 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 			a.failWith(c, Overloaded, ErrDiskFull)
 			return
 		}
-		isLongStep := c.bytes > quickBytes && len(c.Ops) > 0 && c.Ops[0].Kind == kv.Step // harmless unless it is decided
+		isLongStep := c.bytes > quickBytes && len(c.Ops) > 0 && c.Ops[0].Kind == store.Step // harmless unless it is decided
 		if c.failureCode() == Unavailable || isLongStep {
 			a.failOverloaded(c, ErrDiskFull)
 			return
@@ -145,13 +145,13 @@ func (p *partition) handleOverload(ctx actors.Context, from actors.NodeID, c *Ca
 // handleReply acts on the verdict in a complete reply of the store.
 func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call, r message.Response, fromLeader bool) {
 	a := p.actor
-	reply, err := kv.DecodeReply(r.Body)
+	reply, err := store.DecodeReply(r.Body)
 	if err != nil {
 		a.fail(c, err)
 		return
 	}
 	switch reply.Verdict {
-	case kv.Applied:
+	case store.Applied:
 		// This counts even if the leader was dropped for being slow.
 		p.maxInFlight = min(p.maxInFlight+1, a.config.Limit)
 		if fromLeader {
@@ -164,26 +164,26 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		p.committed, c.changedAt = max(p.committed, uint64(r.Stamp)), reply.ChangedAt
 		a.notePublished(reply.Published)
 		p.handleResults(c, r, reply.Results)
-	case kv.Invalid:
+	case store.Invalid:
 		a.reject(c, errInvalid)
-	case kv.Denied:
+	case store.Denied:
 		p.handleDenied(c, reply.Results)
-	case kv.WindowFull, kv.Crowded, kv.Early:
+	case store.WindowFull, store.Crowded, store.Early:
 		c.refusals++
 		if a.config.AsUser && c.session != nil && !c.voided {
 			c.body = a.encode(c) // it acknowledges the replies that have filled the quota meanwhile
 		}
 		p.retryLater(ctx, from, c)
-	case kv.SessionExpired:
+	case store.SessionExpired:
 		c.refusals++
 		p.handleExpiredSession(c, r.Stamp)
-	case kv.Misplaced:
+	case store.Misplaced:
 		p.handleMisplaced(ctx, from, c, *reply.Layout)
-	case kv.Fenced:
+	case store.Fenced:
 		p.handleFenced(ctx, from, c)
-	case kv.PiecesLost:
+	case store.PiecesLost:
 		a.restart(c, uploadFailed)
-	case kv.Forgotten:
+	case store.Forgotten:
 		c.refusals = 0 // a copy has run
 		a.fail(c, errForgotten)
 	default:
@@ -192,7 +192,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 }
 
 // handleResults finishes a call that the store has applied, unless its results say that it must run again in another form.
-func (p *partition) handleResults(c *Call, r message.Response, results []kv.Result) {
+func (p *partition) handleResults(c *Call, r message.Response, results []store.Result) {
 	a := p.actor
 	neverRan := c.voided && len(results) == 0
 	if neverRan && c.belowLevel {
@@ -224,7 +224,7 @@ func (p *partition) handleResults(c *Call, r message.Response, results []kv.Resu
 	}
 }
 
-// burdensQuota reports whether a reply has to be acknowledged now, because it would count against the user's [kv.Command.Quota]
+// burdensQuota reports whether a reply has to be acknowledged now, because it would count against the user's [store.Command.Quota]
 // for as long as the client stays idle.
 func (a *Actor) burdensQuota(s *writeSession, replyBytes int) bool {
 	const maxIdleBytes = 4 << 10

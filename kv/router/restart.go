@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A call is sent again in one of two ways. [partition.retry] sends another copy of its request, with the same serial, and
@@ -34,7 +34,7 @@ const (
 	lacksLevel
 	// batchLacksLevel: that has happened to the call's batch.
 	batchLacksLevel
-	// misplaced: a store has answered [kv.Misplaced], which is the final outcome of the serial. The next two are special cases.
+	// misplaced: a store has answered [store.Misplaced], which is the final outcome of the serial. The next two are special cases.
 	misplaced
 	// lacksGroups: the store's layout has partitions that the router's map lacks.
 	lacksGroups
@@ -44,9 +44,9 @@ const (
 	replyTooLong
 	// batchTooLong: that has happened to the call's batch.
 	batchTooLong
-	// batchFenced: the call has no master epoch, but its batch was [kv.Fenced], which is the final outcome of the serial.
+	// batchFenced: the call has no master epoch, but its batch was [store.Fenced], which is the final outcome of the serial.
 	batchFenced
-	// batchDenied: another member of the call's batch was [kv.Denied]. Every copy was refused, or the serial was voided.
+	// batchDenied: another member of the call's batch was [store.Denied]. Every copy was refused, or the serial was voided.
 	batchDenied
 )
 
@@ -106,7 +106,7 @@ func (a *Actor) endRequest(c *Call) {
 }
 
 // restartReason returns why the results of a call's own request are not its outcome, or noRestart.
-func (c *Call) restartReason(results []kv.Result) restartReason {
+func (c *Call) restartReason(results []store.Result) restartReason {
 	a := c.actor
 	hadUsualLimits := !c.write && !c.large && !c.bounced && !c.keyless()
 	switch {
@@ -118,7 +118,7 @@ func (c *Call) restartReason(results []kv.Result) restartReason {
 		return c.whyUndone(results)
 	case c.needsScripts(results):
 		return lacksScript
-	case hadUsualLimits && a.maps.current.Level >= kv.LargeLevel && slices.ContainsFunc(results, a.needsMoreRoom):
+	case hadUsualLimits && a.maps.current.Level >= store.LargeLevel && slices.ContainsFunc(results, a.needsMoreRoom):
 		return needsRoom
 	}
 	return noRestart
@@ -131,7 +131,7 @@ func (b *batch) restartReason(m batchMember) restartReason {
 	}
 	c, results := m.call, b.Results[m.from:m.to]
 	// A store stops at a script that spans partitions, unless its feature level is still too low.
-	stoppedBehind := m.to == len(b.Results) || b.Results[m.to].Code == kv.TooLarge
+	stoppedBehind := m.to == len(b.Results) || b.Results[m.to].Code == store.TooLarge
 	sharedLimits := b.parted || !b.write
 	switch {
 	case c.needsCoordinator(results) && stoppedBehind:
@@ -149,7 +149,7 @@ func (b *batch) restartReason(m batchMember) restartReason {
 }
 
 // needsMoreRoom reports whether a result might be different if its operation had the limits of a large command to itself.
-func (a *Actor) needsMoreRoom(r kv.Result) bool {
-	fitsLargeReply := r.Number <= kv.MaxLargeValueBytes && a.maps.current.Level >= kv.LargeLevel
-	return r.Code == kv.TooLarge || (r.Code == kv.OnlyRanges && fitsLargeReply)
+func (a *Actor) needsMoreRoom(r store.Result) bool {
+	fitsLargeReply := r.Number <= store.MaxLargeValueBytes && a.maps.current.Level >= store.LargeLevel
+	return r.Code == store.TooLarge || (r.Code == store.OnlyRanges && fitsLargeReply)
 }

@@ -4,38 +4,38 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
 func newScriptHarness(t *testing.T, once bool) (*harness, *Call) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: once}), testMap()
-	m.Level = kv.Level
+	m.Level = store.Level
 	s.deliver(1, m)
 	s.Sent = nil
-	return s, s.submit(&Call{Ops: []kv.Op{kv.NewScript([]byte("return 1")).Op(nil, 0, false)}})[0]
+	return s, s.submit(&Call{Ops: []store.Op{store.NewScript([]byte("return 1")).Op(nil, 0, false)}})[0]
 }
 
 // newNewestHarness returns a harness at the newest feature level. Of two partitions, one has the key a and one the key b.
 func newNewestHarness(t *testing.T, partitions int) *harness {
 	s := newTypedHarness(t, partitions)
 	m := s.actor.maps.current
-	m.Level = kv.Level
+	m.Level = store.Level
 	s.deliver(1, m)
 	return s
 }
 
 func script(key string) *Call {
-	op := kv.NewScript([]byte("return 1")).Op([][]byte{[]byte(key)}, 1, false)
-	return &Call{Stream: 1, Pipelined: true, Ops: []kv.Op{op}}
+	op := store.NewScript([]byte("return 1")).Op([][]byte{[]byte(key)}, 1, false)
+	return &Call{Stream: 1, Pipelined: true, Ops: []store.Op{op}}
 }
 
 func refusal(text string) message.Response {
 	return message.Response{Outcome: message.Overloaded, Body: []byte(text)}
 }
 
-func replyWith(verdict kv.Verdict, results ...kv.Result) message.Response {
-	return message.Response{Outcome: message.Done, Body: kv.Reply{Verdict: verdict, Results: results}.AppendTo(nil)}
+func replyWith(verdict store.Verdict, results ...store.Result) message.Response {
+	return message.Response{Outcome: message.Done, Body: store.Reply{Verdict: verdict, Results: results}.AppendTo(nil)}
 }
 
 // responses holds every response after which a write is sent again.
@@ -50,11 +50,11 @@ var responses = map[string]struct {
 	"overloaded":      {refusal(""), false, true},
 	"locked":          {refusal(message.Blocked), false, true},
 	"handing over":    {refusal(message.HandingOver), false, true},
-	"window full":     {replyWith(kv.WindowFull), false, true},
-	"crowded":         {replyWith(kv.Crowded), false, true},
-	"early":           {replyWith(kv.Early), false, true},
-	"session expired": {replyWith(kv.SessionExpired), true, true},
-	"missing script":  {replyWith(kv.Applied, kv.Result{Code: kv.MissingScript}), true, true},
+	"window full":     {replyWith(store.WindowFull), false, true},
+	"crowded":         {replyWith(store.Crowded), false, true},
+	"early":           {replyWith(store.Early), false, true},
+	"session expired": {replyWith(store.SessionExpired), true, true},
+	"missing script":  {replyWith(store.Applied, store.Result{Code: store.MissingScript}), true, true},
 }
 
 func (s *harness) respond(q sentRequest, r message.Response) {
@@ -101,7 +101,7 @@ func TestOnlyRefusalsProveThatAWriteHadNoEffect(t *testing.T) {
 }
 
 func TestRefusalOfOneCopySaysNothingOfAnother(t *testing.T) {
-	for _, r := range []message.Response{refusal(message.DiskFull), refusal(""), replyWith(kv.Forgotten)} {
+	for _, r := range []message.Response{refusal(message.DiskFull), refusal(""), replyWith(store.Forgotten)} {
 		s, c := newScriptHarness(t, true)
 		s.respond(s.request(), responses["in doubt"].Response)
 		s.respond(s.request(), r)
@@ -145,22 +145,22 @@ func TestLateRefusalOfAnotherNodeSendsNoCopy(t *testing.T) {
 
 // The results look like a reason for a restart, but the write has run, or would fail in the same way again.
 func TestResultsThatAreFinal(t *testing.T) {
-	ok, tooLarge := kv.Result{Code: kv.OK}, kv.Result{Code: kv.TooLarge}
-	missing, elsewhere := kv.Result{Code: kv.MissingScript}, kv.Result{Code: kv.Elsewhere}
+	ok, tooLarge := store.Result{Code: store.OK}, store.Result{Code: store.TooLarge}
+	missing, elsewhere := store.Result{Code: store.MissingScript}, store.Result{Code: store.Elsewhere}
 	for name, test := range map[string]struct {
 		calls   []*Call
-		replies [][]kv.Result
+		replies [][]store.Result
 	}{
-		"a write is too large":                      {[]*Call{put("a")}, [][]kv.Result{{tooLarge}}},
-		"a write in a batch without parts":          {[]*Call{streamed(1, "a"), streamed(2, "a{a}")}, [][]kv.Result{{ok, tooLarge}}},
-		"a script is missing although it was sent":  {[]*Call{script("a")}, [][]kv.Result{{missing}, {missing}}},
-		"the call behind a spanning script has run": {[]*Call{script("a"), script("a")}, [][]kv.Result{{elsewhere, ok}}},
+		"a write is too large":                      {[]*Call{put("a")}, [][]store.Result{{tooLarge}}},
+		"a write in a batch without parts":          {[]*Call{streamed(1, "a"), streamed(2, "a{a}")}, [][]store.Result{{ok, tooLarge}}},
+		"a script is missing although it was sent":  {[]*Call{script("a")}, [][]store.Result{{missing}, {missing}}},
+		"the call behind a spanning script has run": {[]*Call{script("a"), script("a")}, [][]store.Result{{elsewhere, ok}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newNewestHarness(t, 2)
 			s.submit(test.calls...)
 			for _, results := range test.replies {
-				s.respond(s.request(), replyWith(kv.Applied, results...))
+				s.respond(s.request(), replyWith(store.Applied, results...))
 			}
 			s.quiet()
 			s.expectCode(0, test.calls...)
@@ -172,7 +172,7 @@ func TestSpanningScriptGetsASerialOfTheCoordinator(t *testing.T) {
 	s := newNewestHarness(t, 2)
 	c := s.submit(script("a"))[0]
 	first := s.request()
-	s.respond(first, replyWith(kv.Applied, kv.Result{Code: kv.Elsewhere}))
+	s.respond(first, replyWith(store.Applied, store.Result{Code: store.Elsewhere}))
 	second := s.request()
 	if second.Session.ID == first.Session.ID || second.Session.ID != s.actor.coordinator.session.id {
 		t.Errorf("%v was followed by %v", first.Session, second.Session)
@@ -185,9 +185,9 @@ func TestSpanningScriptGetsASerialOfTheCoordinator(t *testing.T) {
 func TestReadOfChangedKeysGoesToTheCoordinator(t *testing.T) {
 	s := newNewestHarness(t, 2)
 	c := s.submit(&Call{Ops: append(get("a").Ops, get("b").Ops...)})[0]
-	for _, code := range []kv.Code{kv.OK, kv.Mismatch} { // the two passes
+	for _, code := range []store.Code{store.OK, store.Mismatch} { // the two passes
 		for _, q := range s.requests() {
-			s.respond(q, replyWith(kv.Applied, kv.Result{Code: code}))
+			s.respond(q, replyWith(store.Applied, store.Result{Code: code}))
 		}
 	}
 	s.apply(s.request())
@@ -198,7 +198,7 @@ func TestReadOfChangedKeysGoesToTheCoordinator(t *testing.T) {
 func TestWriteOfAnExpiredSessionStaysAheadOfUnsentWrites(t *testing.T) {
 	s := newHarness(t, ActorConfig{FlightBytes: 100})
 	s.submit(large("first", 100), large("second", 100))
-	s.respond(s.request(), replyWith(kv.SessionExpired))
+	s.respond(s.request(), replyWith(store.SessionExpired))
 	if q := s.request(); string(q.Ops[0].Key) != "first" {
 		t.Errorf("sent %v", q.Command)
 	}

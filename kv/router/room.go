@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // The length of a reply is unknown until a store has produced it. So a caller with limited memory reserves what it expects,
@@ -89,7 +89,7 @@ func (a *Actor) replyLimit(c *Call) int {
 		c.spareBytes = max(c.SpareBytes()-a.lentBytes, 0) / spareShare
 		a.lentBytes += c.spareBytes
 	}
-	return min(c.ReplyBytes+c.spareBytes+(1+len(c.Ops))*resultBytes, 2*kv.MaxLargeReplyBytes)
+	return min(c.ReplyBytes+c.spareBytes+(1+len(c.Ops))*resultBytes, 2*store.MaxLargeReplyBytes)
 }
 
 // handleTooLong handles a read whose reply has exceeded its limit.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -82,7 +82,7 @@ func TestLongReplyOfADividedPartReachesTheCaller(t *testing.T) {
 		c.Ops = append(c.Ops, get(string(key)).Ops...)
 	}
 	s.submit(c)
-	grown := kv.Reply{Verdict: kv.Misplaced, Layout: &ring.Layout{Number: 1, Count: 4}}
+	grown := store.Reply{Verdict: store.Misplaced, Layout: &ring.Layout{Number: 1, Count: 4}}
 	for _, q := range s.requests() {
 		s.verdict(q, q.Seen+1, grown)
 	}
@@ -97,7 +97,7 @@ func TestLongReplyOfADividedPartReachesTheCaller(t *testing.T) {
 func TestUnreservedWriteIsNotSentBeforeItHasRoom(t *testing.T) {
 	s := newLargeHarness(t)
 	var lacks []int
-	pop := limited(&Call{Ops: []kv.Op{{Kind: kv.Delete, Key: []byte("k"), ReturnOld: true}}, Unreserved: true}, &lacks)
+	pop := limited(&Call{Ops: []store.Op{{Kind: store.Delete, Key: []byte("k"), ReturnOld: true}}, Unreserved: true}, &lacks)
 	s.submit(limited(put("other"), &lacks), pop)
 	first := s.request()
 	s.apply(first)

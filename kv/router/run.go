@@ -6,11 +6,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Run submits one call and waits for it. It sets the call's Done and, if ctx has a deadline, its Timeout.
-func (c *Client) Run(ctx context.Context, call *Call) ([]kv.Result, error) {
+func (c *Client) Run(ctx context.Context, call *Call) ([]store.Result, error) {
 	c.RunAll(ctx, []*Call{call})
 	return call.Results, call.Err
 }
@@ -68,11 +68,11 @@ func isOneShortCall(calls []*Call) bool {
 
 // blockingTimeout is how long a blocking call tries to reach a leader. It is well within the life of a session, which
 // remembers the element that a pop has taken.
-const blockingTimeout = time.Duration(kv.SessionTTL) / 2
+const blockingTimeout = time.Duration(store.SessionTTL) / 2
 
 // RunBlocking runs a blocking Redis command, such as BLPOP, until it has a result or ctx ends. If a pop is under way
 // when ctx ends, it waits up to the client's timeout for the outcome, so that the element is returned and not lost.
-func (c *Client) RunBlocking(ctx context.Context, call *Call) ([]kv.Result, error) {
+func (c *Client) RunBlocking(ctx context.Context, call *Call) ([]store.Result, error) {
 	if err := context.Cause(ctx); err != nil {
 		return nil, call.newError(Unavailable, err)
 	}
@@ -91,7 +91,7 @@ func (c *Client) RunBlocking(ctx context.Context, call *Call) ([]kv.Result, erro
 		c.host.Send(c.actor, Cancel{Call: call, Err: context.Cause(ctx)})
 		<-done
 	}
-	if call.Err == nil && call.Results[0].Code == kv.Absent {
+	if call.Err == nil && call.Results[0].Code == store.Absent {
 		return nil, call.newError(Unavailable, context.Cause(ctx))
 	}
 	return call.Results, call.Err

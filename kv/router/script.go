@@ -1,14 +1,14 @@
 package router
 
-import "github.com/understudy-kv/understudy/kv"
+import "github.com/understudy-kv/understudy/kv/store"
 
 // A call names its scripts by their hashes. It is restarted with their texts only when a store lacks one of them. The
 // calls that were behind it in a batch then get their texts too, because a client that generates one script often
 // generates many.
 
 // needsScripts reports whether the results of a call say that it has not run for lack of a script.
-func (c *Call) needsScripts(results []kv.Result) bool {
-	return len(results) > 0 && results[0].Code == kv.MissingScript && !c.withScripts
+func (c *Call) needsScripts(results []store.Result) bool {
+	return len(results) > 0 && results[0].Code == store.MissingScript && !c.withScripts
 }
 
 // scriptTexts returns the texts that travel with c.
@@ -16,7 +16,7 @@ func (c *Call) scriptTexts() [][]byte {
 	if c.isBatch() {
 		return c.batch.scripts.texts
 	}
-	return kv.ScriptTexts(c.Ops, c.withScripts)
+	return store.ScriptTexts(c.Ops, c.withScripts)
 }
 
 // scriptBytes returns the size of the texts of a call's scripts, whether or not they are sent along.
@@ -37,8 +37,8 @@ type attachedTexts struct {
 }
 
 // lacks reports whether the text of an operation of c must travel along, and is not attached yet.
-func (t *attachedTexts) lacks(c *Call, o *kv.Op) bool {
-	return o.Script != nil && (c.withScripts || o.Kind == kv.EvalReadOnly) && !t.hashes[string(o.ScriptHash())]
+func (t *attachedTexts) lacks(c *Call, o *store.Op) bool {
+	return o.Script != nil && (c.withScripts || o.Kind == store.EvalReadOnly) && !t.hashes[string(o.ScriptHash())]
 }
 
 // hasRoomFor reports whether the texts of c fit into the batch.
@@ -63,7 +63,7 @@ func (t *attachedTexts) add(c *Call) {
 			t.hashes = map[string]bool{}
 		}
 		t.hashes[string(o.ScriptHash())] = true
-		t.texts = append(t.texts, kv.ScriptTexts(c.Ops[i:i+1], true)...)
+		t.texts = append(t.texts, store.ScriptTexts(c.Ops[i:i+1], true)...)
 		t.bytes += o.Script.Len()
 	}
 }

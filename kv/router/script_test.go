@@ -6,29 +6,29 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
 // runScripts sends a pipeline of scripts to a real store, and returns its requests. Each script must return its position.
 func runScripts(t *testing.T, count int, text func(i int) string, readOnly bool) (requests []sentRequest) {
 	s, m := newHarnessWithoutMap(t, ActorConfig{Once: true}), testMap()
-	m.Level = kv.Level
+	m.Level = store.Level
 	s.deliver(1, m)
 	s.Sent = nil
-	store, stamp := kv.New(), m.Stamp
-	store.Apply(uint64(stamp), kv.RaisePartition(kv.Level, 0, 1))
+	state, stamp := store.New(), m.Stamp
+	state.Apply(uint64(stamp), store.RaisePartition(store.Level, 0, 1))
 
 	calls := pipelined("rpush list x")
 	for i := range count {
-		op := kv.NewScript([]byte(text(i))).Op(nil, 0, readOnly)
-		calls = append(calls, &Call{Stream: 1, Pipelined: true, Ops: []kv.Op{op}})
+		op := store.NewScript([]byte(text(i))).Op(nil, 0, readOnly)
+		calls = append(calls, &Call{Stream: 1, Pipelined: true, Ops: []store.Op{op}})
 	}
 	s.submit(calls...)
 	for !done(calls[count]) {
 		q := s.request()
 		stamp++
-		reply, err := kv.DecodeReply(store.Apply(uint64(stamp), q.Body))
+		reply, err := store.DecodeReply(state.Apply(uint64(stamp), q.Body))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // enqueue chooses the next stage of a call that is ready: it has a partition, and waits for no other call of its stream.
@@ -148,7 +148,7 @@ func (l *load) remove(c *Call) { l.calls, l.bytes = l.calls-1, l.bytes-c.loadByt
 
 // loadBytes returns how much c adds to a load. One long call must not shut out all others. It is sent in pieces, which
 // are counted separately.
-func (c *Call) loadBytes() int { return min(c.bytes, kv.MaxValueBytes) }
+func (c *Call) loadBytes() int { return min(c.bytes, store.MaxValueBytes) }
 
 // hasRoom reports whether another call fits within the limits. A call of any size fits into an empty load.
 func (l *load) hasRoom(c *Call, calls, bytes int) bool {

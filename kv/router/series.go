@@ -3,8 +3,8 @@ package router
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A call with [Call.Series] stands for one ordered call for each of its operations. If its keys span partitions, the
@@ -12,13 +12,13 @@ import (
 // only when their outcomes may differ, so that an unreachable partition does not fail the writes to other partitions.
 // For a series of reads, see series_reads.go.
 
-// SuitsSeries reports whether an operation may be part of a [Call.Series] of writes: it is a [kv.Op.Batchable] write of one valid
+// SuitsSeries reports whether an operation may be part of a [Call.Series] of writes: it is a [store.Op.Batchable] write of one valid
 // key. Any other operation makes the whole series invalid.
-func SuitsSeries(o *kv.Op) bool {
-	if len(o.Key) > kv.MaxKeyBytes {
+func SuitsSeries(o *store.Op) bool {
+	if len(o.Key) > store.MaxKeyBytes {
 		return false
 	}
-	if o.Kind != kv.Do {
+	if o.Kind != store.Do {
 		return o.IsWrite() && o.Batchable()
 	}
 	c := redis.Lookup(o.Args)
@@ -69,7 +69,7 @@ func (a *Actor) suitsRound(c *Call) bool {
 }
 
 // appliedOf returns the results of the first operations of a series, if the coordinator has stopped in its middle.
-func (b *batch) appliedOf(m batchMember) []kv.Result {
+func (b *batch) appliedOf(m batchMember) []store.Result {
 	if !m.series || m.to > len(b.Results) {
 		return nil
 	}
@@ -79,8 +79,8 @@ func (b *batch) appliedOf(m batchMember) []kv.Result {
 
 // divide replaces a series by a call for each operation after those that were applied. The series is the first of its
 // stream and has no request. The calls take its place and its deadline, and it ends with the last of them.
-func (a *Actor) divide(c *Call, applied []kv.Result) {
-	c.Results, c.Errs = make([]kv.Result, len(c.Ops)), make([]error, len(c.Ops))
+func (a *Actor) divide(c *Call, applied []store.Result) {
+	c.Results, c.Errs = make([]store.Result, len(c.Ops)), make([]error, len(c.Ops))
 	copy(c.Results, applied)
 	left := len(c.Ops) - len(applied)
 	for i := len(applied); i < len(c.Ops); i++ {

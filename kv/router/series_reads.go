@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A series of reads runs like any other read of several keys, as long as all of them succeed at once with short results.
@@ -14,11 +14,11 @@ import (
 
 // SuitsReadSeries reports whether an operation may be part of a [Call.Series] of reads: it reads one valid key, and its work does
 // not depend on the size of a collection.
-func SuitsReadSeries(o *kv.Op) bool {
-	if len(o.Key) > kv.MaxKeyBytes {
+func SuitsReadSeries(o *store.Op) bool {
+	if len(o.Key) > store.MaxKeyBytes {
 		return false
 	}
-	if o.Kind != kv.Do {
+	if o.Kind != store.Do {
 		return !o.IsWrite() && o.Batchable() && !o.Keyless()
 	}
 	c := redis.Lookup(o.Args)
@@ -39,18 +39,18 @@ func (c *Call) mustDivide() bool {
 
 // outgrowsSeries reports whether c is a series of reads whose results are incomplete, or so long that a caller may
 // have to handle them one by one.
-func (c *Call) outgrowsSeries(results []kv.Result) bool {
+func (c *Call) outgrowsSeries(results []store.Result) bool {
 	if !c.isReadSeries() {
 		return false
 	}
 	bytes := 0
 	for i := range results {
-		if code := results[i].Code; code == kv.TooLarge || code == kv.OnlyRanges {
+		if code := results[i].Code; code == store.TooLarge || code == store.OnlyRanges {
 			return true
 		}
 		bytes += len(results[i].Value)
 	}
-	return bytes > max(c.ReplyBytes, c.actor.config.Scale.Bytes(kv.MaxValueBytes))
+	return bytes > max(c.ReplyBytes, c.actor.config.Scale.Bytes(store.MaxValueBytes))
 }
 
 // A division is the message of [Call.Divide].

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A readSeries is a series that reads each letter as a key, and the requests for room that it has made.
@@ -56,13 +56,13 @@ func TestReadSeriesAcrossPartitionsIsOneRead(t *testing.T) {
 }
 
 func TestReadSeriesIsDividedInItsPlace(t *testing.T) {
-	ok := kv.Result{Code: kv.OK}
-	long := kv.Result{Code: kv.OK, Value: make([]byte, 2*kv.MaxValueBytes)}
-	onlyRanges := kv.Result{Code: kv.OnlyRanges, Number: 2 * kv.MaxLargeValueBytes}
+	ok := store.Result{Code: store.OK}
+	long := store.Result{Code: store.OK, Value: make([]byte, 2*store.MaxValueBytes)}
+	onlyRanges := store.Result{Code: store.OnlyRanges, Number: 2 * store.MaxLargeValueBytes}
 	for name, answer := range map[string]func(*harness, sentRequest){
 		"a refused reply":  func(s *harness, q sentRequest) { s.tooLong(q, 50_000) },
-		"a long result":    func(s *harness, q sentRequest) { s.respond(q, replyWith(kv.Applied, ok, long, ok)) },
-		"a value in parts": func(s *harness, q sentRequest) { s.respond(q, replyWith(kv.Applied, ok, onlyRanges, ok)) },
+		"a long result":    func(s *harness, q sentRequest) { s.respond(q, replyWith(store.Applied, ok, long, ok)) },
+		"a value in parts": func(s *harness, q sentRequest) { s.respond(q, replyWith(store.Applied, ok, onlyRanges, ok)) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, r, write := newNewestHarness(t, 1), getEach("abc"), putEach("d")
@@ -86,9 +86,9 @@ func TestReadSeriesIsDividedInItsPlace(t *testing.T) {
 func TestReadSeriesWithAChangedKeyNeedsNoRound(t *testing.T) {
 	s, r := newNewestHarness(t, 2), getEach("ab")
 	s.submit(r.Call)
-	for _, code := range []kv.Code{kv.OK, kv.Mismatch} {
+	for _, code := range []store.Code{store.OK, store.Mismatch} {
 		for _, q := range s.requests() {
-			s.respond(q, replyWith(kv.Applied, kv.Result{Code: code}))
+			s.respond(q, replyWith(store.Applied, store.Result{Code: code}))
 		}
 	}
 	s.quiet()
@@ -141,7 +141,7 @@ func TestReadSeriesThatFailsWhileItIsDivided(t *testing.T) {
 
 func TestReadSeriesHasOnlyQuickReadsOfOneKey(t *testing.T) {
 	for command, want := range map[string]bool{"hget a f": true, "llen a": true, "hgetall a": false, "sinter a b": false, "lpush a x": false} {
-		op := kv.DoOp(bytes.Fields([]byte(command)))
+		op := store.DoOp(bytes.Fields([]byte(command)))
 		if got := SuitsReadSeries(&op); got != want {
 			t.Errorf("%s suits a series: %v", command, got)
 		}

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -57,13 +57,13 @@ func TestSeriesWithOneChangeOfPartitionNeedsNoRound(t *testing.T) {
 func TestSeriesContinuesWhereTheCoordinatorStopped(t *testing.T) {
 	s := newNewestHarness(t, 2)
 	calls := s.submit(putEach("aba"), putEach("a"))
-	notRun := kv.Result{Code: kv.TooLarge}
-	s.respond(s.requestFor("abaa"), replyWith(kv.Applied, kv.Result{Code: kv.Mismatch}, notRun, notRun, notRun))
+	notRun := store.Result{Code: store.TooLarge}
+	s.respond(s.requestFor("abaa"), replyWith(store.Applied, store.Result{Code: store.Mismatch}, notRun, notRun, notRun))
 	s.turnDown(s.requestFor("b"), message.Refused, 0)
 	s.apply(s.requestFor("aa"))
 	s.expectCode(0, calls...)
 	results, errs := calls[0].Results, calls[0].Errs
-	if results[0].Code != kv.Mismatch || results[2].Code != kv.OK {
+	if results[0].Code != store.Mismatch || results[2].Code != store.OK {
 		t.Errorf("the results are %v", results)
 	}
 	if errs[0] != nil || !errors.Is(errs[1], ErrInvalid) || errs[2] != nil {
@@ -116,7 +116,7 @@ func TestDividedSeriesEnds(t *testing.T) {
 func TestSeriesHasOnlyShortWritesOfOneKey(t *testing.T) {
 	for _, command := range []string{"llen a", "lpop a", "smove a b x", "spublish a x"} {
 		s, c := newNewestHarness(t, 2), putEach("ab")
-		c.Ops[1] = kv.DoOp(bytes.Fields([]byte(command)))
+		c.Ops[1] = store.DoOp(bytes.Fields([]byte(command)))
 		s.expectCode(Invalid, s.submit(c)...)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -13,13 +13,13 @@ import (
 // lie in several partitions.
 
 // Everywhere, as [Call.Partition], runs the keyless operations of a call on all partitions together. That works for
-// [kv.Size], [kv.Clear] and [kv.Swap]. It also works for [kv.Scan] and [kv.RandomKey], which are then not atomic. Such a
+// [store.Size], [store.Clear] and [store.Swap]. It also works for [store.Scan] and [store.RandomKey], which are then not atomic. Such a
 // scan returns the keys of all partitions in their order, and may continue under any layout.
-const Everywhere = kv.AllPartitions
+const Everywhere = store.AllPartitions
 
 // partitionOfAll returns the partition of all keys of some operations: [Everywhere] if there are several, and -1 if
 // there are no keys.
-func partitionOfAll(ops []kv.Op, l *ring.Layout) int {
+func partitionOfAll(ops []store.Op, l *ring.Layout) int {
 	number := -1
 	for i := range ops {
 		for key := range ops[i].Keys() {
@@ -35,7 +35,7 @@ func partitionOfAll(ops []kv.Op, l *ring.Layout) int {
 
 // MaySpan reports whether a cluster runs calls across partitions, or is new and about to. Until then they wait.
 func MaySpan(m wire.ClusterMap) bool {
-	return m.Level >= kv.KeyspaceLevel || (m.Level == kv.FirstLevel && m.Elastic())
+	return m.Level >= store.KeyspaceLevel || (m.Level == store.FirstLevel && m.Elastic())
 }
 
 // maxSpanningScripts limits how many scripts an actor remembers as having used undeclared keys of another partition.
@@ -61,15 +61,15 @@ func (a *Actor) hasSpannedBefore(c *Call) bool {
 	if len(a.spanningScripts) == 0 || a.hasOnePartition() {
 		return false
 	}
-	return (c.Ordered || !c.ByPartition) && kv.HasScript(c.Ops) && a.now < a.spanningScripts[scriptsOf(c)]
+	return (c.Ordered || !c.ByPartition) && store.HasScript(c.Ops) && a.now < a.spanningScripts[scriptsOf(c)]
 }
 
 // needsCoordinator reports whether the results of a call say that its script was undone, because it used a key of
 // another partition. That is the final outcome of its serial.
-func (c *Call) needsCoordinator(results []kv.Result) bool {
+func (c *Call) needsCoordinator(results []store.Result) bool {
 	a := c.actor
-	mayMove := c.home != a.coordinator && a.maps.current.Level >= kv.KeyspaceLevel
-	return mayMove && kv.HasScript(c.Ops) && kv.UsesOtherPartition(results)
+	mayMove := c.home != a.coordinator && a.maps.current.Level >= store.KeyspaceLevel
+	return mayMove && store.HasScript(c.Ops) && store.UsesOtherPartition(results)
 }
 
 // moveToCoordinator makes the coordinator the home of a call that is in no queue.

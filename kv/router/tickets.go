@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -172,7 +172,7 @@ func (t *ticket) commandToCheck() []byte {
 	const copies = 8
 	for i := range min(len(w.tickets), copies) {
 		if t == &w.tickets[i] {
-			return kv.Command{Ops: w.call.Ops[:1]}.AppendTo(nil)
+			return store.Command{Ops: w.call.Ops[:1]}.AppendTo(nil)
 		}
 	}
 	return nil

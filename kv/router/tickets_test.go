@@ -5,17 +5,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
 func blpop() *Call {
-	return &Call{Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte("blpop k 0")))}, Block: true}
+	return &Call{Ops: []store.Op{store.DoOp(bytes.Fields([]byte("blpop k 0")))}, Block: true}
 }
 
 func (s *harness) raiseLevel() {
 	m := testMap()
-	m.Level = kv.Level
+	m.Level = store.Level
 	s.deliver(1, m)
 }
 
@@ -43,7 +43,7 @@ func TestRefusedPopIsNotRepeatedAfterUnblock(t *testing.T) {
 	s.deliver(self.Node, Unblock{c})
 	s.turnDown(first, message.NotLeader, 2)
 	s.apply(s.request())
-	if codeOf(t, c) != 0 || c.Results[0].Code != kv.Absent {
+	if codeOf(t, c) != 0 || c.Results[0].Code != store.Absent {
 		t.Errorf("%v, error %v", c.Results, c.Err)
 	}
 }
@@ -95,7 +95,7 @@ func TestParkedPopsKeepNoSessionAlive(t *testing.T) {
 		sessions[q.Session.ID] = true
 		s.turnDown(q, message.Parked, 1)
 		s.deliver(self.Node, Unblock{c})
-		s.pass(time.Duration(kv.SessionTTL) / 3)
+		s.pass(time.Duration(store.SessionTTL) / 3)
 		s.raiseLevel() // with the time of day
 		s.Sent = nil
 	}

@@ -7,7 +7,7 @@ import (
 	"hash/crc32"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -100,7 +100,7 @@ func (a *Actor) verifyTokens(ctx actors.Context) {
 			s.claim = token{}
 		case c.readyAt >= surveyed:
 			continue
-		case m.Level >= kv.LayoutLevel && a.maps.confirmedAt <= c.readyAt: // the position may be from a group that was added
+		case m.Level >= store.LayoutLevel && a.maps.confirmedAt <= c.readyAt: // the position may be from a group that was added
 			a.askForMap(ctx)
 			continue
 		default:

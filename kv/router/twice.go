@@ -3,7 +3,7 @@ package router
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A doubleRead reads keys of several partitions atomically, without locks and without a log entry. It reads all keys
@@ -21,11 +21,11 @@ type doubleRead struct {
 // mayReadTwice reports whether c only reads, and each of its operations has its keys in one partition.
 func (c *Call) mayReadTwice() bool {
 	namesNoKeys := c.keyless() || c.Partition == Everywhere
-	if c.write || namesNoKeys || c.prepared != nil || kv.HasScript(c.Ops) {
+	if c.write || namesNoKeys || c.prepared != nil || store.HasScript(c.Ops) {
 		return false
 	}
 	for i := 0; i < len(c.Ops) && c.home == c.actor.coordinator; i++ {
-		if o := &c.Ops[i]; o.Keyless() || (o.Kind == kv.Do && partitionOfAll(c.Ops[i:i+1], &c.actor.layout) == Everywhere) {
+		if o := &c.Ops[i]; o.Keyless() || (o.Kind == store.Do && partitionOfAll(c.Ops[i:i+1], &c.actor.layout) == Everywhere) {
 			return false
 		}
 	}
@@ -37,12 +37,12 @@ func (a *Actor) readTwice(c *Call) {
 	d := &doubleRead{layout: a.layout.Number}
 	d.fanOut = fanOut{call: c, owner: d, parts: make([]*readPart, 0, min(len(c.Ops), a.layout.Span()))}
 	d.start()
-	c.Results = make([]kv.Result, len(c.Ops))
+	c.Results = make([]store.Result, len(c.Ops))
 	done := d.partDone
 	for i := range c.Ops {
 		o := &c.Ops[i]
-		if o.Kind == kv.Begin && !a.config.AsUser { // a node must see a user's Begin, to check the permission for MULTI
-			c.Results[i].Code = kv.OK
+		if o.Kind == store.Begin && !a.config.AsUser { // a node must see a user's Begin, to check the permission for MULTI
+			c.Results[i].Code = store.OK
 			continue
 		}
 		p := a.partitions[max(partitionOfAll(c.Ops[i:i+1], &a.layout), 0)]
@@ -83,14 +83,14 @@ func (part *readPart) recycle() {
 	}
 }
 
-func (part *readPart) add(o *kv.Op, origin int) {
+func (part *readPart) add(o *store.Op, origin int) {
 	part.Ops, part.origins = append(part.Ops, *o), append(part.origins, origin)
-	if o.Kind != kv.Do {
+	if o.Kind != store.Do {
 		return
 	}
 	for key := range o.Keys() {
 		if string(key) != string(o.Key) {
-			part.Ops, part.origins = append(part.Ops, kv.Op{Kind: kv.Exists, DB: o.DB, Key: key}), append(part.origins, ^origin)
+			part.Ops, part.origins = append(part.Ops, store.Op{Kind: store.Exists, DB: o.DB, Key: key}), append(part.origins, ^origin)
 		}
 	}
 }
@@ -156,8 +156,8 @@ func (d *doubleRead) check() {
 	for _, part := range d.parts {
 		part.ReplyBytes = 0 // versions need no room
 		for i := range part.Ops {
-			if o := &part.Ops[i]; o.Kind != kv.Begin {
-				*o = kv.Op{Kind: kv.Require, DB: o.DB, Key: o.Key, Version: part.Results[i].Version, Since: part.Stamp}
+			if o := &part.Ops[i]; o.Kind != store.Begin {
+				*o = store.Op{Kind: store.Require, DB: o.DB, Key: o.Key, Version: part.Results[i].Version, Since: part.Stamp}
 			}
 		}
 	}
@@ -171,7 +171,7 @@ func (d *doubleRead) unchanged() int {
 	count := len(d.call.Ops)
 	for _, part := range d.parts {
 		for i, origin := range part.origins {
-			if part.Results[i].Code != kv.OK {
+			if part.Results[i].Code != store.OK {
 				count = min(count, max(origin, ^origin))
 			}
 		}
@@ -191,10 +191,10 @@ func (d *doubleRead) end(unchanged int) {
 	if changed {
 		a.note(markReadChanged)
 	}
-	aborts := func(r kv.Result) bool {
-		return r.Code == kv.Mismatch || r.Code == kv.TooLarge || r.Code == kv.OnlyRanges || r.Code == kv.Internal
+	aborts := func(r store.Result) bool {
+		return r.Code == store.Mismatch || r.Code == store.TooLarge || r.Code == store.OnlyRanges || r.Code == store.Internal
 	}
-	aborted := c.Ops[0].Kind == kv.Begin && slices.ContainsFunc(c.Results, aborts)
+	aborted := c.Ops[0].Kind == store.Begin && slices.ContainsFunc(c.Results, aborts)
 	switch {
 	case c.outgrowsSeries(c.Results):
 		d.restart(needsRoom)

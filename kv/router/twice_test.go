@@ -3,7 +3,7 @@ package router
 import (
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -23,7 +23,7 @@ func TestWhenAReadNeedsItsSecondPass(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newNewestHarness(t, 2)
 			answer := func(q sentRequest, stamp raft.Stamp, version, changedAt uint64) {
-				s.verdict(q, stamp, kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Version: version}}, ChangedAt: changedAt})
+				s.verdict(q, stamp, store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK, Version: version}}, ChangedAt: changedAt})
 			}
 			for _, key := range []string{"a", "b"} {
 				s.submit(get(key))

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/waitable"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -69,7 +69,7 @@ const triesShare = 4
 
 // block begins a call with Block, or reports false if its command cannot wait.
 func (a *Actor) block(c *Call) bool {
-	if len(c.Ops) > 1 || (waitable.IsLock(&c.Ops[0]) && a.maps.current.Level < kv.LimitsLevel) {
+	if len(c.Ops) > 1 || (waitable.IsLock(&c.Ops[0]) && a.maps.current.Level < store.LimitsLevel) {
 		return false
 	}
 	wait := waitable.WaitOf(&c.Ops[0])
@@ -99,7 +99,7 @@ func (w *waiter) takeTickets(wait redis.Wait, p *partition) {
 	if p == nil || w.spans || len(wait.Keys) > a.config.Scale.Count(message.MaxWaitKeys) {
 		w.tickets = make([]ticket, len(wait.Keys))
 		for i, key := range wait.Keys {
-			p, name := a.partitions[a.partitionOf(key)], kv.QualifiedKey(c.Ops[0].DB, string(key))
+			p, name := a.partitions[a.partitionOf(key)], store.QualifiedKey(c.Ops[0].DB, string(key))
 			if wait.Type == collection.StreamType || len(wait.Keys) == 1 {
 				w.tickets[i].line = &line{partition: p, keys: []string{name}, kind: uint8(wait.Type)}
 			} else {
@@ -109,7 +109,7 @@ func (w *waiter) takeTickets(wait redis.Wait, p *partition) {
 	} else {
 		l := &line{partition: p, keys: make([]string, len(wait.Keys)), kind: uint8(wait.Type)}
 		for i, key := range wait.Keys {
-			l.keys[i] = kv.QualifiedKey(c.Ops[0].DB, string(key))
+			l.keys[i] = store.QualifiedKey(c.Ops[0].DB, string(key))
 		}
 		w.tickets = []ticket{{line: l}}
 	}
@@ -164,7 +164,7 @@ func (a *Actor) startWaiter(c *Call, wait redis.Wait, at *partition) {
 func (w *waiter) bytes() int { return w.call.bytes + len(w.tickets)*ticketBytes }
 
 // wholeOp returns the waiter's command.
-func (w *waiter) wholeOp() kv.Op {
+func (w *waiter) wholeOp() store.Op {
 	op := w.call.Ops[0]
 	if w.resolved != nil {
 		op.Args = w.resolved
@@ -173,13 +173,13 @@ func (w *waiter) wholeOp() kv.Op {
 }
 
 // popOp returns the waiter's command, for the keys of a line alone.
-func (w *waiter) popOp(l *line) kv.Op {
+func (w *waiter) popOp(l *line) store.Op {
 	op := w.wholeOp()
 	if !l.shared {
 		return op
 	}
 	// The command is NAME key... timeout, or NAME timeout numkeys key... and the options.
-	_, name := kv.SplitKey(l.keys[0])
+	_, name := store.SplitKey(l.keys[0])
 	args, key := op.Args, []byte(name)
 	part := [][]byte{args[0], key, args[len(args)-1]}
 	if len(args) > len(w.tickets)+2 {
@@ -247,7 +247,7 @@ func (w *waiter) advance() {
 	ready, overtakes := w.firstReady()
 	switch patience := w.joinedAt + a.config.Silence; {
 	case w.over():
-		w.finish([]kv.Result{{Code: kv.Absent}}, nil)
+		w.finish([]store.Result{{Code: store.Absent}}, nil)
 	case ready != nil && overtakes && a.now < patience:
 		a.timers.set(&w.call.deadline, w, patience)
 	case ready != nil && a.now < a.popsAfter():
@@ -291,10 +291,10 @@ func (w *waiter) lastProgress() time.Duration {
 func (w *waiter) expire(actors.Context) { w.advance() }
 
 // newPop returns a call that runs the waiter's command once. Even in a session, only the leader may answer it.
-func (w *waiter) newPop(op kv.Op, done func(*Call)) *Call {
+func (w *waiter) newPop(op store.Op, done func(*Call)) *Call {
 	s := w.call.Session
 	return &Call{
-		Ops: []kv.Op{op}, Timeout: w.call.Timeout, Session: s, Linearizable: s != nil, MasterEpoch: w.call.MasterEpoch,
+		Ops: []store.Op{op}, Timeout: w.call.Timeout, Session: s, Linearizable: s != nil, MasterEpoch: w.call.MasterEpoch,
 		Done: done, whole: w.call,
 	}
 }
@@ -393,7 +393,7 @@ func (a *Actor) unblock(c *Call) {
 		c.waiter.unblocked = true
 		c.waiter.advance()
 	case c.partition == nil: // it waits for a map
-		c.Results = []kv.Result{{Code: kv.Absent}}
+		c.Results = []store.Result{{Code: store.Absent}}
 		a.finish(c, nil)
 	}
 }
@@ -414,7 +414,7 @@ func (w *waiter) cancel(cause error) {
 
 func (w *waiter) fail(code Code, cause error) { w.finish(nil, w.call.newError(code, cause)) }
 
-func (w *waiter) finish(results []kv.Result, err error) {
+func (w *waiter) finish(results []store.Result, err error) {
 	a := w.call.actor
 	w.dropTickets()
 	w.link.remove()

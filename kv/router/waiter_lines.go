@@ -30,7 +30,7 @@ const (
 // A line is what tickets wait for: the keys of one waiter, or one key that split waiters share.
 type line struct {
 	partition *partition
-	keys      []string // see [kv.QualifiedKey]
+	keys      []string // see [store.QualifiedKey]
 	kind      uint8
 	shared    bool
 

@@ -3,8 +3,8 @@ package router
 import (
 	"errors"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/waitable"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -23,7 +23,7 @@ func (w *waiter) hasMoved() bool {
 	for i := range w.tickets {
 		l := w.tickets[i].line
 		for _, qualified := range l.keys {
-			if _, key := kv.SplitKey(qualified); a.partitionOf([]byte(key)) != l.partition.number {
+			if _, key := store.SplitKey(qualified); a.partitionOf([]byte(key)) != l.partition.number {
 				return true
 			}
 		}
@@ -34,8 +34,8 @@ func (w *waiter) hasMoved() bool {
 // verifyLayout reads a key of the line, which is misplaced if the key has moved. A pop that has gone through the
 // coordinator does not show that, and the old leader would give its waiter one futile turn after the other.
 func (l *line) verifyLayout() {
-	db, key := kv.SplitKey(l.keys[0])
-	l.partition.actor.submit(&Call{Ops: []kv.Op{{Kind: kv.Exists, DB: db, Key: []byte(key)}}, Linearizable: true, Done: func(*Call) {}})
+	db, key := store.SplitKey(l.keys[0])
+	l.partition.actor.submit(&Call{Ops: []store.Op{{Kind: store.Exists, DB: db, Key: []byte(key)}}, Linearizable: true, Done: func(*Call) {}})
 }
 
 // follow replaces the tickets of a waiter without a pop by tickets for the router's layout.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -28,7 +28,7 @@ func (s *harness) expectSteps(want ...message.WaitStep) (list []sentRequest) {
 // A Leave that is sent together with a Join may arrive first, and then gives the element to a later waiter.
 func TestSpanningPopWithoutAnElementKeepsItsPlace(t *testing.T) {
 	s := newNewestHarness(t, 2)
-	c := s.submit(&Call{Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte("blmove a b left right 0")))}, Block: true})[0]
+	c := s.submit(&Call{Ops: []store.Op{store.DoOp(bytes.Fields([]byte("blmove a b left right 0")))}, Block: true})[0]
 	parked, ready := message.Response{Outcome: message.Parked, Place: 7}, message.Response{Outcome: message.Ready, Place: 7}
 	first := s.expectSteps(message.Join)[0]
 	s.respond(first, parked)
@@ -42,7 +42,7 @@ func TestSpanningPopWithoutAnElementKeepsItsPlace(t *testing.T) {
 	s.actor.config.Limit = limit
 
 	s.respond(first, ready)
-	s.respond(s.request(), replyWith(kv.Applied, kv.Result{Code: kv.Absent}))
+	s.respond(s.request(), replyWith(store.Applied, store.Result{Code: store.Absent}))
 	second := s.expectSteps(message.Join)[0]
 	s.respond(second, parked)
 	if left := s.expectSteps(message.Leave)[0]; left.ID != first.ID || second.Wait.Place != parked.Place {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -45,7 +45,7 @@ func (w *waiter) startFirstRead() {
 func (w *waiter) firstReadDone(read *Call) {
 	a := w.call.actor
 	w.pop = nil
-	if read.Err != nil || (len(read.Results) == 1 && read.Results[0].Code != kv.Absent) {
+	if read.Err != nil || (len(read.Results) == 1 && read.Results[0].Code != store.Absent) {
 		w.finish(read.Results, read.Err)
 		return
 	}
@@ -77,8 +77,8 @@ func (l *line) conditionBytes() int {
 
 // finishWithPop ends a waiter with the results of its pop. If a consumer's group is gone, the error depends on whether its
 // stream still exists, which takes another read.
-func (w *waiter) finishWithPop(results []kv.Result) {
-	if w.resolved == nil || results[0].Code != kv.Failed {
+func (w *waiter) finishWithPop(results []store.Result) {
+	if w.resolved == nil || results[0].Code != store.Failed {
 		w.finish(results, nil)
 		return
 	}
@@ -90,7 +90,7 @@ func (w *waiter) finishWithPop(results []kv.Result) {
 		w.finish(results, nil)
 		return
 	}
-	w.pop = w.newPop(kv.Op{Kind: kv.Exists, DB: w.call.Ops[0].DB, Key: key}, func(read *Call) {
+	w.pop = w.newPop(store.Op{Kind: store.Exists, DB: w.call.Ops[0].DB, Key: key}, func(read *Call) {
 		w.pop = nil
 		if len(read.Results) == 1 && read.Results[0].Type != collection.StreamType {
 			results[0].Value = redis.StreamGoneReply()

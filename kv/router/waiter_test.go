@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -53,12 +53,12 @@ func newQueueWorld(t *testing.T, seed sim.Seed, once bool) *queueWorld {
 			return disk.New(disk.Config{After: after, LatencyStream: chance, CrashStream: chance, Sync: disk.Latency{Floor: time.Millisecond}})
 		}})
 	config := node.Default(ring.Map{
-		Cluster: 1, Epoch: 1, Level: kv.Level,
+		Cluster: 1, Epoch: 1, Level: store.Level,
 		Members: []ring.Member{{ID: 1}, {ID: 2}, {ID: 3}}, Owners: [][]ring.NodeID{{1, 2, 3}, {2, 3, 1}},
 	})
 	config.Machine = func(raft.GroupID) peer.StateMachine {
-		m := node.NewMachine(time.Duration(kv.SessionTTL))
-		m.Apply(raft.Entry{Kind: raft.Command, Stamp: 1, Data: kv.RaiseCommand(kv.Level)})
+		m := node.NewMachine(time.Duration(store.SessionTTL))
+		m.Apply(raft.Entry{Kind: raft.Command, Stamp: 1, Data: store.RaiseCommand(store.Level)})
 		return m
 	}
 	for _, id := range servers {
@@ -96,13 +96,13 @@ var replyLengths = regexp.MustCompile(`[*$]\d+\r\n`)
 
 func (w *queueWorld) start(from actors.NodeID, command string) *redisCall {
 	c := &redisCall{state: "sent", then: func() {}}
-	c.Ops, c.Block = []kv.Op{kv.DoOp(bytes.Fields([]byte(command)))}, true
+	c.Ops, c.Block = []store.Op{store.DoOp(bytes.Fields([]byte(command)))}, true
 	c.Parked = func() { c.state = "parked" }
 	c.Done = func(*router.Call) {
 		switch {
 		case c.Err != nil:
 			c.state = c.Err.(*router.Error).Code.String()
-		case c.Results[0].Code == kv.Absent:
+		case c.Results[0].Code == store.Absent:
 			c.state = "nil"
 		default:
 			c.state = strings.Join(strings.Fields(replyLengths.ReplaceAllString(string(c.Results[0].Value), "")), " ")

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
@@ -45,7 +45,7 @@ var provocations = []struct {
 	{"a map without the new partition", waits.Leader, func(t *testing.T) (*harness, func()) {
 		s := newNewestHarness(t, 1)
 		s.submit(put("a"))
-		s.verdict(s.request(), 1, kv.Reply{Verdict: kv.Misplaced, Layout: &ring.Layout{Number: 1, Count: 2}})
+		s.verdict(s.request(), 1, store.Reply{Verdict: store.Misplaced, Layout: &ring.Layout{Number: 1, Count: 2}})
 		m := s.actor.maps.current
 		m.Epoch, m.Added = m.Epoch+1, 1
 		m.Owners, m.Leaders = append(m.Owners, m.Owners[0]), []ring.NodeID{1, 1}
@@ -87,7 +87,7 @@ var provocations = []struct {
 		s := newHarness(t, ActorConfig{})
 		s.submit(script("a"))
 		m := testMap()
-		m.Level = kv.Level
+		m.Level = store.Level
 		return s, func() { s.deliver(1, m) }
 	}},
 	{"a partition below the feature level", waits.FeatureLevel, func(t *testing.T) (*harness, func()) {
@@ -107,7 +107,7 @@ var provocations = []struct {
 	}},
 	{"a script that needs a count", waits.SubscriberCounts, func(t *testing.T) (*harness, func()) {
 		s, _ := newScriptHarness(t, true)
-		s.respond(s.request(), replyWith(kv.Applied, kv.Result{Code: kv.Elsewhere, Keys: [][]byte{[]byte("cnews")}}))
+		s.respond(s.request(), replyWith(store.Applied, store.Result{Code: store.Elsewhere, Keys: [][]byte{[]byte("cnews")}}))
 		return s, func() { s.pass(s.actor.config.Resend + tick) }
 	}},
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
@@ -29,7 +29,7 @@ type writeSession struct {
 }
 
 // window is how far a serial may run ahead of the oldest one without an answer.
-const window = kv.MaxSessionWindow
+const window = store.MaxSessionWindow
 
 // numberWrite gives a write the next serial of the partition's write session. It reports false while too many serials
 // are unanswered, or while a new session waits for the wall-clock time.
@@ -202,6 +202,6 @@ func (s *writeSession) end(serial uint64) {
 }
 
 // header returns the session fields of a command, with the current acknowledgement.
-func (s *writeSession) header(serial uint64) kv.Session {
-	return kv.Session{ID: s.id, Born: uint64(s.born), Serial: serial, Acked: s.acked}
+func (s *writeSession) header(serial uint64) store.Session {
+	return store.Session{ID: s.id, Born: uint64(s.born), Serial: serial, Acked: s.acked}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -104,7 +104,7 @@ func TestSlowWriteHoldsNoOtherBack(t *testing.T) {
 func TestAPopWithATurnPassesAFullSession(t *testing.T) {
 	s := newNewestHarness(t, 1)
 	s.actor.config.Once = false // the waiter then joins before it tries
-	s.submit(&Call{Ops: []kv.Op{kv.DoOp(bytes.Fields([]byte("blpop k 0")))}, Block: true})
+	s.submit(&Call{Ops: []store.Op{store.DoOp(bytes.Fields([]byte("blpop k 0")))}, Block: true})
 	join := s.expectSteps(message.Join)[0]
 	s.respond(join, message.Response{Outcome: message.Parked, Place: 7})
 	for range window + 1 {
@@ -119,10 +119,10 @@ func TestAPopWithATurnPassesAFullSession(t *testing.T) {
 
 func TestIdleSessionIsRenewed(t *testing.T) {
 	for name, idle := range map[string]func(*harness){
-		"by our clock": func(s *harness) { s.pass(time.Duration(kv.SessionTTL/2) + time.Second) },
+		"by our clock": func(s *harness) { s.pass(time.Duration(store.SessionTTL/2) + time.Second) },
 		"by stamps": func(s *harness) {
 			s.submit(get("k"))
-			s.verdict(s.request(), 101*day, kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{}}})
+			s.verdict(s.request(), 101*day, store.Reply{Verdict: store.Applied, Results: []store.Result{{}}})
 		},
 	} { // any order: each stands for itself
 		t.Run(name, func(t *testing.T) {
@@ -169,7 +169,7 @@ func TestBusySessionIsKept(t *testing.T) {
 // A store refuses a session it does not know. Whether the command may be numbered
 // anew depends on whether it can have run.
 func TestExpiredSession(t *testing.T) {
-	soon, late := 100*day+raft.Stamp(kv.SessionTTL), 101*day
+	soon, late := 100*day+raft.Stamp(store.SessionTTL), 101*day
 	tests := []struct {
 		name   string
 		resent bool // the first send was not answered
@@ -195,7 +195,7 @@ func TestExpiredSession(t *testing.T) {
 				s.lead(s.requests(), 2)
 				q = s.request()
 			}
-			s.verdict(q, test.at, kv.Reply{Verdict: kv.SessionExpired})
+			s.verdict(q, test.at, store.Reply{Verdict: store.SessionExpired})
 			if !test.want {
 				if codeOf(t, c) != Unknown {
 					t.Errorf("ended with %v", c.Err)
@@ -219,7 +219,7 @@ func TestAnswerOfOldSession(t *testing.T) {
 	s := newHarness(t, ActorConfig{Once: true})
 	c := s.submit(put("k"))[0]
 	q := s.request()
-	expired := kv.Reply{Verdict: kv.SessionExpired}
+	expired := store.Reply{Verdict: store.SessionExpired}
 	s.verdict(q, 100*day+1, expired)
 	s.request()
 	s.verdict(q, 100*day+2, expired) // a copy
@@ -235,7 +235,7 @@ func TestExpiredSessionIsReplacedOnce(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	s.submit(put("a"), put("b"), put("c"))
 	for _, q := range s.requests() {
-		s.verdict(q, 100*day+1, kv.Reply{Verdict: kv.SessionExpired})
+		s.verdict(q, 100*day+1, store.Reply{Verdict: store.SessionExpired})
 	}
 	list := s.requests()
 	for i, q := range list {

@@ -22,9 +22,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server/setup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -116,7 +116,7 @@ func TestClustersSideBySide(t *testing.T) {
 	cancel()
 	for _, s := range one.running() {
 		for _, r := range must(s.status(soon(t))).Replicas {
-			if r.Raft.Leader == raft.None || (r.Raft.Role == raft.Leader && r.Summary.Level != kv.Level) {
+			if r.Raft.Leader == raft.None || (r.Raft.Role == raft.Leader && r.Summary.Level != store.Level) {
 				t.Errorf("node %d is not ready for every command: %+v", s.ID(), r)
 			}
 		}

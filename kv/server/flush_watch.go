@@ -9,8 +9,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/flushlog"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -35,11 +35,11 @@ type requestKey struct {
 
 type watchedRequest struct {
 	address net.Addr
-	to      string  // the actor that got it
-	ops     []kv.Op // nil unless one of them is a flush
-	copies  int     // that may take effect
-	logged  bool    // it is kept only so that further copies are not logged
-	swept   bool    // the next sweep ends it
+	to      string     // the actor that got it
+	ops     []store.Op // nil unless one of them is a flush
+	copies  int        // that may take effect
+	logged  bool       // it is kept only so that further copies are not logged
+	swept   bool       // the next sweep ends it
 }
 
 // sweepInterval is how long a request is watched at least.
@@ -84,9 +84,9 @@ func (w *flushWatch) received(from actors.NodeID, to actors.Ref, m actors.Messag
 		return
 	}
 	flushes, mayRunScript := false, false
-	for kind := range kv.KindsIn(q.Body) {
-		flushes = flushes || kind == kv.Clear
-		mayRunScript = mayRunScript || kind == kv.Eval || kind == kv.Join
+	for kind := range store.KindsIn(q.Body) {
+		flushes = flushes || kind == store.Clear
+		mayRunScript = mayRunScript || kind == store.Eval || kind == store.Join
 	}
 	if !flushes && !mayRunScript {
 		return
@@ -100,7 +100,7 @@ func (w *flushWatch) received(from actors.NodeID, to actors.Ref, m actors.Messag
 		r.address = w.address(from)
 	}
 	if flushes {
-		command, _ := kv.DecodeCommand(q.Body) // a store rejects an invalid command
+		command, _ := store.DecodeCommand(q.Body) // a store rejects an invalid command
 		r.ops = command.Ops
 	}
 	w.requests[key] = r
@@ -142,16 +142,16 @@ func (w *flushWatch) sent(client actors.NodeID, m actors.Message) {
 
 // logReply logs the flushes that a store's reply shows, and reports whether there were any.
 func (w *flushWatch) logReply(r watchedRequest, p message.Response) bool {
-	reply, err := kv.DecodeReply(p.Body)
+	reply, err := store.DecodeReply(p.Body)
 	isIncomplete := err != nil || p.Download != 0
 	switch {
 	case r.ops == nil && !flushlog.ScriptFlushed(reply.Results):
 		return false
-	case isIncomplete || reply.Verdict == kv.Forgotten || reply.Verdict == kv.SessionExpired:
+	case isIncomplete || reply.Verdict == store.Forgotten || reply.Verdict == store.SessionExpired:
 		w.sender(r).Unknown(r.ops)
 		return true
 	}
-	return reply.Verdict == kv.Applied && w.sender(r).Applied(r.ops, reply.Results)
+	return reply.Verdict == store.Applied && w.sender(r).Applied(r.ops, reply.Results)
 }
 
 func (w *flushWatch) sender(r watchedRequest) flushlog.Sender {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -72,12 +72,12 @@ func TestClusterLogsEachFlushOnce(t *testing.T) {
 
 func TestOutcomesOfAGoClientsFlush(t *testing.T) {
 	const applied, unknown = "flushed keys.*FLUSHALL.*\n", "may have flushed keys.*FLUSHALL.*\n"
-	request := message.Request{ID: 1, Body: kv.Command{Ops: []kv.Op{{Kind: kv.Clear}}}.AppendTo(nil)}
+	request := message.Request{ID: 1, Body: store.Command{Ops: []store.Op{{Kind: store.Clear}}}.AppendTo(nil)}
 	outcome := func(o message.Outcome) message.Response { return message.Response{ID: 1, Outcome: o} }
-	done := func(v kv.Verdict, results ...kv.Result) message.Response {
-		return message.Response{ID: 1, Outcome: message.Done, Body: kv.Reply{Verdict: v, Results: results}.AppendTo(nil)}
+	done := func(v store.Verdict, results ...store.Result) message.Response {
+		return message.Response{ID: 1, Outcome: message.Done, Body: store.Reply{Verdict: v, Results: results}.AppendTo(nil)}
 	}
-	ok := done(kv.Applied, kv.Result{Code: kv.OK})
+	ok := done(store.Applied, store.Result{Code: store.OK})
 	for name, c := range map[string]struct {
 		then []actors.Message
 		want string
@@ -86,11 +86,11 @@ func TestOutcomesOfAGoClientsFlush(t *testing.T) {
 		"resent":           {[]actors.Message{ok, request, ok}, applied},
 		"one copy refused": {[]actors.Message{request, outcome(message.NotLeader)}, unknown},
 		"wrong node":       {[]actors.Message{outcome(message.NotLeader)}, ""},
-		"invalid":          {[]actors.Message{done(kv.Invalid)}, ""},
-		"voided":           {[]actors.Message{done(kv.Applied)}, ""},
-		"aborted":          {[]actors.Message{done(kv.Applied, kv.Result{Code: kv.Aborted})}, ""},
+		"invalid":          {[]actors.Message{done(store.Invalid)}, ""},
+		"voided":           {[]actors.Message{done(store.Applied)}, ""},
+		"aborted":          {[]actors.Message{done(store.Applied, store.Result{Code: store.Aborted})}, ""},
 		"leader deposed":   {[]actors.Message{outcome(message.Unknown)}, unknown},
-		"session expired":  {[]actors.Message{done(kv.SessionExpired)}, unknown},
+		"session expired":  {[]actors.Message{done(store.SessionExpired)}, unknown},
 		"unanswered":       {nil, unknown},
 	} {
 		t.Run(name, func(t *testing.T) {

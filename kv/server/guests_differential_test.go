@@ -12,11 +12,11 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/server/internal/goclients"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // twinUsers are two users with equal rules. The user "redis" is at a Redis port, and the user "go" has a Go client.
@@ -253,7 +253,7 @@ func TestGoUserReachesNothingHidden(t *testing.T) {
 		}
 	}
 	u.allow("+@all ~* &*")
-	for _, op := range []kv.Op{{Kind: kv.Swap, OtherDB: 1}, {Kind: kv.GetEviction}, {Kind: kv.SetNotifications}} {
+	for _, op := range []store.Op{{Kind: store.Swap, OtherDB: 1}, {Kind: store.GetEviction}, {Kind: store.SetNotifications}} {
 		if _, err := u.clients[0].Do(soon(t), op); !errors.Is(err, client.ErrPermission) {
 			t.Errorf("%v: %v", op.Kind, err)
 		}

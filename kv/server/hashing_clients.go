@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -72,8 +72,8 @@ func (h *hashingClients) admit(from, to actors.Ref, m actors.Message) bool {
 }
 
 func isScan(q message.Request) bool {
-	for kind := range kv.KindsIn(q.Body) {
-		if kind == kv.Scan {
+	for kind := range store.KindsIn(q.Body) {
+		if kind == store.Scan {
 			return q.Read
 		}
 	}
@@ -90,7 +90,7 @@ func (h *hashingClients) explain(m actors.Message) actors.Message {
 	if !lasting || !isResponse || r.Outcome != message.Done || r.Download != 0 {
 		return m
 	}
-	if reply, err := kv.DecodeReply(r.Body); err != nil || reply.Verdict != kv.Misplaced {
+	if reply, err := store.DecodeReply(r.Body); err != nil || reply.Verdict != store.Misplaced {
 		return m
 	}
 	return message.Response{ID: r.ID, Outcome: message.Refused, Body: []byte(lacksRules)}

@@ -17,11 +17,11 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/disk"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/setup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -469,7 +469,7 @@ func (c *Cluster) problem(ctx context.Context) string {
 		if err != nil {
 			return fmt.Sprintf("node %d is not responding", s.ID())
 		}
-		if s.router.Map().Level < kv.Level && len(c.running()) == len(c.configs) {
+		if s.router.Map().Level < store.Level && len(c.running()) == len(c.configs) {
 			return "the cluster is raising its feature level"
 		}
 		for _, r := range status.Replicas {

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -125,9 +125,9 @@ func needsCount(to actors.Ref, m actors.Message) bool {
 		if to.Name == wire.CoordinatorName || to.Name == directoryPeer {
 			return false
 		}
-		c, _ := kv.DecodeCommand(m.Body)
-		return slices.ContainsFunc(c.Ops, func(o kv.Op) bool {
-			return o.Kind == kv.Size || o.Kind == kv.Scan || o.Kind == kv.Clear || o.Kind == kv.RandomKey || o.Kind == kv.Swap
+		c, _ := store.DecodeCommand(m.Body)
+		return slices.ContainsFunc(c.Ops, func(o store.Op) bool {
+			return o.Kind == store.Size || o.Kind == store.Scan || o.Kind == store.Clear || o.Kind == store.RandomKey || o.Kind == store.Swap
 		})
 	}
 	return false

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -25,12 +25,12 @@ func TestOldClientsAreRefusedOnlyWithAnOutdatedCount(t *testing.T) {
 	o.setSurvey(func() map[ring.NodeID]wire.NodeStatus {
 		return map[ring.NodeID]wire.NodeStatus{2: {StaleClients: []uint64{uint64(stranger.Node)}}}
 	})
-	store := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}
-	o.admit(early, store, wire.MapRequest{})
-	o.admit(current, store, wire.MapRequest{})
+	replica := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}
+	o.admit(early, replica, wire.MapRequest{})
+	o.admit(current, replica, wire.MapRequest{})
 	o.setMap(ring.Map{Layout: ring.Layout{Number: 1, Count: 4}})
-	o.admit(early, store, wire.MapRequest{})
-	o.admit(late, store, wire.MapRequest{})
+	o.admit(early, replica, wire.MapRequest{})
+	o.admit(late, replica, wire.MapRequest{})
 	if n, stale := o.report(); n != 2 || len(stale) != 1 {
 		t.Errorf("%d old clients are connected and %v are stale, want 2 and one", n, stale)
 	}
@@ -40,9 +40,9 @@ func TestOldClientsAreRefusedOnlyWithAnOutdatedCount(t *testing.T) {
 		}
 	}
 	for _, from := range []actors.Ref{early, late, current, stranger} {
-		for _, kind := range []kv.Kind{kv.Get, kv.Scan, kv.Size, kv.Clear} {
-			q := message.Request{Body: kv.Command{Ops: []kv.Op{{Kind: kind}}}.AppendTo(nil)}
-			if got, want := o.admit(from, store, q), from == late || from == current || kind == kv.Get; got != want {
+		for _, kind := range []store.Kind{store.Get, store.Scan, store.Size, store.Clear} {
+			q := message.Request{Body: store.Command{Ops: []store.Op{{Kind: kind}}}.AppendTo(nil)}
+			if got, want := o.admit(from, replica, q), from == late || from == current || kind == store.Get; got != want {
 				t.Errorf("%v of client %v is admitted: %v, want %v", kind, from.Node, got, want)
 			}
 		}

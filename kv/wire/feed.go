@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
@@ -77,7 +77,7 @@ type Follow struct {
 	// User is set by the first node if the follower has logged in as a user. The selection must then be exact.
 	User UserID
 	// Probe only asks any replica for the stamp of its last ordered event, which it returns as [FeedBatch.First]. Both User and
-	// Probe need [kv.FidelityLevel].
+	// Probe need [store.FidelityLevel].
 	Probe bool
 }
 
@@ -167,9 +167,9 @@ type FeedBatch struct {
 	Selection uint64
 	// Known is the version up to which the leader has the changes of an exact selection, and otherwise zero.
 	Known uint64
-	// First is the stamp of the first event that is not [kv.Omitted], or zero.
+	// First is the stamp of the first event that is not [store.Omitted], or zero.
 	First  raft.Stamp
-	Events []kv.Event
+	Events []store.Event
 	// Positions is set for an exact selection. It has the position of each message that is not a notification.
 	Positions []Cursor
 	// User repeats [Follow.User], for a relay.
@@ -212,10 +212,10 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 		b = field.AppendElement(b, 27, []byte(topic.Name))
 		b = field.AppendNumber(b, 28, uint64(topic.Kind))
 	}
-	var order *kv.MessageOrder // the last order that was written
+	var order *store.MessageOrder // the last order that was written
 	for _, e := range m.Events {
 		if hasLongName(e) {
-			b = field.AppendElement(b, 29, appendEvent(nil, e, new(*kv.MessageOrder)))
+			b = field.AppendElement(b, 29, appendEvent(nil, e, new(*store.MessageOrder)))
 		} else {
 			b = appendEvent(b, e, &order)
 		}
@@ -223,11 +223,11 @@ func (m FeedBatch) AppendTo(b []byte) []byte {
 	return b
 }
 
-func hasLongName(e kv.Event) bool { return len(e.Name) > MaxTopicBytes }
+func hasLongName(e store.Event) bool { return len(e.Name) > MaxTopicBytes }
 
 // appendEvent appends the fields 11 to 19.
-func appendEvent(b []byte, e kv.Event, lastOrder **kv.MessageOrder) []byte {
-	if e.Kind == kv.OrderEnd { // earlier releases would treat an unknown kind as a message, but they skip field 14
+func appendEvent(b []byte, e store.Event, lastOrder **store.MessageOrder) []byte {
+	if e.Kind == store.OrderEnd { // earlier releases would treat an unknown kind as a message, but they skip field 14
 		b = field.AppendItem(b, 14, uint64(e.Kind))
 	} else {
 		b = field.AppendItem(b, 11, uint64(e.Kind))
@@ -250,7 +250,7 @@ func appendEvent(b []byte, e kv.Event, lastOrder **kv.MessageOrder) []byte {
 
 // DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. Payloads alias b.
 func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
-	var order *kv.MessageOrder // the last order that was read
+	var order *store.MessageOrder // the last order that was read
 	var onlyLongLost bool
 	d := field.NewReader(b)
 	for d.Next() {
@@ -263,7 +263,7 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 			m.First = raft.Stamp(d.Uint())
 		case 11, 14:
 			d.Check(len(m.Events) < MaxBatchEvents)
-			m.Events = append(m.Events, kv.Event{Kind: kv.EventKind(d.Byte())})
+			m.Events = append(m.Events, store.Event{Kind: store.EventKind(d.Byte())})
 		case 20:
 			m.NotificationsLost = d.Bool()
 		case 21:
@@ -303,12 +303,12 @@ func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 }
 
 // readLongEvent decodes the event with a long name that the current field of outer holds.
-func readLongEvent(outer *field.Reader) (e kv.Event) {
-	var order *kv.MessageOrder
+func readLongEvent(outer *field.Reader) (e store.Event) {
+	var order *store.MessageOrder
 	d := field.NewReader(outer.Bytes())
 	for d.Next() {
 		if d.Number == 11 || d.Number == 14 {
-			e.Kind = kv.EventKind(d.Byte())
+			e.Kind = store.EventKind(d.Byte())
 		} else {
 			readEventField(&d, &e, &order)
 		}
@@ -318,10 +318,10 @@ func readLongEvent(outer *field.Reader) (e kv.Event) {
 }
 
 // readEventField decodes one field of the current event e.
-func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
+func readEventField(d *field.Reader, e *store.Event, lastOrder **store.MessageOrder) {
 	switch d.Number {
 	case 12:
-		e.Name = d.Text(notify.MaxPrefixBytes + kv.MaxKeyBytes)
+		e.Name = d.Text(notify.MaxPrefixBytes + store.MaxKeyBytes)
 	case 13:
 		e.Payload = d.Bytes()
 	case 15:
@@ -331,7 +331,7 @@ func readEventField(d *field.Reader, e *kv.Event, lastOrder **kv.MessageOrder) {
 		d.Check(rank <= math.MaxUint32)
 		e.Rank = uint32(rank)
 	case 17:
-		order, err := kv.DecodeMessageOrder(d.Bytes())
+		order, err := store.DecodeMessageOrder(d.Bytes())
 		d.Check(err == nil)
 		e.Order, *lastOrder = order, order
 	case 18:
@@ -378,13 +378,13 @@ func readFeedHead(d *field.Reader, feed *FeedID, id *uint64, from, to *Cursor) {
 // MaxCensusNames is the maximum number of names in a [CensusRequest] or a [Census].
 const MaxCensusNames = 1 << 20
 
-// The kinds of a [CensusRequest] whose names are each a [kv.Audience]. They need [kv.AvailabilityLevel].
+// The kinds of a [CensusRequest] whose names are each a [store.Audience]. They need [store.AvailabilityLevel].
 const (
 	NodeAudiences    = 3 // the node counts its own subscriptions
 	ClusterAudiences = 4 // the node asks all nodes, and adds up their counts
 )
 
-// NodeClients is the kind of a [CensusRequest] whose names are a request to the node's Redis front end. It needs [kv.FidelityLevel].
+// NodeClients is the kind of a [CensusRequest] whose names are a request to the node's Redis front end. It needs [store.FidelityLevel].
 const NodeClients = 5
 
 // A CensusRequest asks a node about its subscriptions of one kind: 0 for channels, 1 for patterns and 2 for shard

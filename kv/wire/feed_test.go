@@ -6,17 +6,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
 func batchWithLongName() FeedBatch {
-	channel := notify.KeyChannel(15, strings.Repeat("k", kv.MaxKeyBytes))
-	return FeedBatch{Events: []kv.Event{
-		{Kind: kv.Published, Name: "before", Payload: []byte("1")},
-		{Kind: kv.Published, Name: channel, Payload: []byte("set"), Notification: true},
-		{Kind: kv.Published, Name: "after", Payload: []byte("2")},
+	channel := notify.KeyChannel(15, strings.Repeat("k", store.MaxKeyBytes))
+	return FeedBatch{Events: []store.Event{
+		{Kind: store.Published, Name: "before", Payload: []byte("1")},
+		{Kind: store.Published, Name: channel, Payload: []byte("set"), Notification: true},
+		{Kind: store.Published, Name: "after", Payload: []byte("2")},
 	}}
 }
 
@@ -50,7 +50,7 @@ func TestEarlierReleasesLearnThatTheyHaveLostALongName(t *testing.T) {
 }
 
 func FuzzDecodeFeedBatch(f *testing.F) {
-	f.Add(field.AppendElement(nil, 29, appendEvent(nil, kv.Event{Kind: kv.KeyChanged, Name: "key"}, nil)))
+	f.Add(field.AppendElement(nil, 29, appendEvent(nil, store.Event{Kind: store.KeyChanged, Name: "key"}, nil)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := DecodeFeedBatch(b)
 		if err != nil {

@@ -428,7 +428,7 @@
   checks: [TestEntriesThatWaitedForSpaceDoNotDelayElections]
 - id: D11
   bug: cached scripts keep an emptied node full
-  package: kv
+  package: kv/store
   checks: [TestCachedScriptsGiveWay]
 - id: D12
   bug: a snapshot that is being fetched counts twice
@@ -444,11 +444,11 @@
   checks: [TestCopiesOfCommandAreLoggedOnce]
 - id: D15
   bug: an upload that adds no data may take any amount of disk space
-  package: kv
+  package: kv/store
   checks: [TestUploadUnderCeiling]
 - id: D16
   bug: under a ceiling, the dry run of a step brings back an expired key
-  package: kv
+  package: kv/store
   checks: [TestStepUnderCeilingMeetsExpiredKey]
 - id: D17
   bug: a leader ignores that a follower has only the space for deletions left
@@ -1416,7 +1416,7 @@
 - id: P04
   bug: a scratch store shares a collection that is later changed in place
   checks: [TestScratchStoreIsIndependent]
-  package: kv
+  package: kv/store
 - id: P05
   bug: a node asks for snapshots whatever their size
   checks: [TestWriteCostDoesNotGrowWithState]
@@ -1516,11 +1516,11 @@
 - id: SC13
   bug: a compiled script keeps its old limits when the feature level rises
   checks: [TestScriptLimitsFollowTheLevel]
-  package: kv
+  package: kv/store
 - id: SC14
   bug: a script of feature level 8 replays with the limits of level 9
   checks: [TestScriptLimitsFollowTheLevel]
-  package: kv
+  package: kv/store
 
 # Users
 - id: AC01
@@ -1839,7 +1839,7 @@
   checks: [linearizability]
 - id: KS26
   bug: the reply to a read does not show that its key was just removed
-  package: kv
+  package: kv/store
   checks: [TestAReadShowsEveryChangeOfItsKey]
 - id: KS27
   bug: a read across partitions ignores recent removals and moves
@@ -1863,7 +1863,7 @@
   checks: [coordinators-are-fenced]
 - id: KS11
   bug: a decision of an earlier epoch is accepted
-  package: kv
+  package: kv/store
   checks: [TestDecide]
 - id: KS12
   bug: a decision ignores that one of its calls has run before
@@ -2267,7 +2267,7 @@
 # The Sentinel port
 - id: MF01
   bug: a snapshot omits the master epoch
-  package: kv
+  package: kv/store
   checks: [TestFormerMasterIsFenced]
 - id: MF02
   bug: a round ignores the master epochs of its partitions
@@ -2412,15 +2412,15 @@
   checks: [TestAKeyThatMovesBeforeItsRemovalIsNotMissed]
 - id: WX06
   bug: a lock on all keys removes all expired keys in one entry
-  package: kv
+  package: kv/store
   checks: [TestEveryLockOfAllKeysExpiresInPieces]
 - id: WX07
   bug: a key that a count across partitions has seen expire returns
-  package: kv
+  package: kv/store
   checks: [TestLockingAllKeysHidesExpiredKeys]
 - id: WX08
   bug: an expired key moves to another partition
-  package: kv
+  package: kv/store
   checks: [TestAMoveEndsBeforeExpiredKeys]
 - id: WX09
   bug: planned work closes a connection between WATCH and MULTI
@@ -2493,7 +2493,7 @@
   checks: [TestAMapWithAnOldFeatureLevelDoesNotHideMovedKeys]
 - id: PC16
   bug: a replica that lags behind the first move reads an arriving key as absent
-  package: kv
+  package: kv/store
   checks: [TestAReplicaBeforeTheFirstMoveDoesNotReadForeignKeys]
 - id: PC17
   bug: a shard subscriber receives messages from before its channel moved away and back
@@ -2505,7 +2505,7 @@
   checks: [partition-changes-end]
 - id: PC19
   bug: the progress of a change ignores the keys that clients write and delete behind it
-  package: kv
+  package: kv/store
   checks: [TestStoresCountWhatAChangeHasYetToPass]
 - id: PC20
   bug: an automatic count stays after a removal or a higher replication factor
@@ -2525,7 +2525,7 @@
   checks: [dead-clients-are-forgotten]
 - id: DC03
   bug: a session loses its memory although it was used after the leader had chosen it
-  package: kv
+  package: kv/store
   checks: [TestSessionThatIsUsedAgainIsNotAbandoned]
 - id: DC04
   bug: the pieces of a dead client keep a disk full until its session expires
@@ -2557,11 +2557,11 @@
   checks: [TestSimulatedScansPassRisingKeys, TestSimulatedGoScanPassesRisingKeys]
 - id: RS08
   bug: the pages of a scan do not grow while it keeps starting again
-  package: kv
+  package: kv/store
   checks: [TestPagesDoubleWhileScansStartAgain]
 - id: RS09
   bug: a snapshot loses the scans of scripts
-  package: kv
+  package: kv/store
   checks: [TestLoggedScanContinuesAtDeletedKeyAfterSnapshot]
 - id: RS10
   bug: a burst of messages displaces those that are on their way over a slow link
@@ -3077,7 +3077,7 @@
 # Working memory
 - id: WM01
   bug: a session remembers that a command has exceeded its first allowance, so the command never runs
-  package: kv
+  package: kv/store
   checks: [TestCommandBeyondItsFirstAllowanceRunsAgain]
 - id: WM02
   bug: a command that exceeds its first allowance keeps its writes, and runs again
@@ -3101,15 +3101,15 @@
   checks: [TestLongestElementComesOutInEveryWay]
 - id: WM14
   bug: a repeated command gets only the first segment of a reply that shares a long element
-  package: kv
+  package: kv/store
   checks: [TestReferencesChangeNoReply]
 - id: WM15
   bug: a reply can refer to any number of long elements, whatever its allowance
-  package: kv
+  package: kv/store
   checks: [TestOnlyOneElementMayExceedTheAllowance]
 - id: WM16
   bug: a session keeps its own copy of a long element
-  package: kv
+  package: kv/store
   checks: [TestRememberedReplySharesItsElement]
 
 # The memory of logs
@@ -3219,11 +3219,11 @@
   checks: [rules-are-followed]
 - id: PR05
   bug: a scan keeps its cursor when the rules change
-  package: kv
+  package: kv/store
   checks: [TestScanStartsAgainWhenARuleArrives]
 - id: PR06
   bug: the undeclared keys of scripts are not sampled
-  package: kv
+  package: kv/store
   checks: [TestWhichCallsRelateKeys]
 - id: PR07
   bug: growth scatters a known queue
@@ -3276,7 +3276,7 @@
   checks: [TestOnlyDeliveredPopsAreConfirmed]
 - id: JB10
   bug: a sweep stays in the future when the clock is set back
-  package: kv
+  package: kv/store
   checks: [TestElementsReturnAfterTheClockIsSetBack]
 - id: HK01
   bug: a logged command sees the replica's own estimate of a key's use
@@ -3284,51 +3284,51 @@
   checks: [TestOnlyReadsSeeEstimatesOfUse]
 - id: SM01
   bug: a snapshot that is in the middle of a string sees a later write in place
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM02
   bug: a copy of a string shares the room into which both append
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM03
   bug: a session changes while a snapshot is writing it
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM04
   bug: a logged read remembers its answer, although its entry changes the value again
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM05
   bug: a stream's tail keeps an entry that was rolled back
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM06
   bug: a hash with exactly 512 fields loses its order
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM07
   bug: a read changes the order in which scripts are evicted
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: SM08
   bug: a snapshot during a move makes its replica stop expiry early
-  package: kv
+  package: kv/store
   checks: [TestSnapshotDoesNotChangeWhichKeysExpire]
 - id: IP01
   bug: a rollback leaves a write in place
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: IP02
   bug: a copy or a snapshot shares a chunk that is changed in place
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: IP03
   bug: a result refers to a chunk that is changed in place
-  package: kv
+  package: kv/store
   checks: [TestModel]
 - id: IP04
   bug: a logged command remembers an answer, although its entry changes the value again
-  package: kv
+  package: kv/store
   checks: [TestRememberedAnswersFollowTheirValues]
 - id: IP05
   bug: two versions of a list extend the same end page
@@ -3336,7 +3336,7 @@
   checks: [TestSuccessorsOfAListKeepTheirOwnEnds]
 - id: IP06
   bug: a released log expires keys by the new limits
-  package: kv
+  package: kv/store
   checks: [TestHowManyKeysAnEntryExpires]
 - id: SL01
   bug: a read from an earlier term confirms waiters
@@ -3352,11 +3352,11 @@
   checks: [TestCommandDoesNotFailItsNeighbors]
 - id: DF02
   bug: a stream's consumers fail a WATCH
-  package: kv
+  package: kv/store
   checks: [TestWatchIgnoresOnlyTheConsumersOfAStream]
 - id: DF03
   bug: WATCH misses the new TTL of a stream that has consumers
-  package: kv
+  package: kv/store
   checks: [TestWatchIgnoresOnlyTheConsumersOfAStream]
 - id: DF04
   bug: all nodes use the same client IDs
@@ -3368,7 +3368,7 @@
   checks: [TestAdmittedMemberNeedsNoWitnesses]
 - id: SL04
   bug: the debt of a throttled write never ends
-  package: kv
+  package: kv/store
   checks: [TestThrottleFollowsTheAllowance]
 - id: SL05
   bug: a finished reply waits for another connection's large command
@@ -3803,11 +3803,11 @@
   frontend: true
 - id: RM03
   bug: a script earns steps at a released feature level
-  package: kv
+  package: kv/store
   checks: [TestRemovalsEarnSteps]
 - id: RM04
   bug: one large removal lets an endless loop run for much longer
-  package: kv
+  package: kv/store
   checks: [TestRemovalsEarnSteps]
 
 # The queue of a lock
@@ -3893,11 +3893,11 @@
   checks: [keys-have-one-owner, linearizability]
 - id: KY04
   bug: a store accepts long keys below their feature level
-  package: kv
+  package: kv/store
   checks: [TestLongKeysNeedTheirLevel]
 - id: KY05
   bug: a script of a released level places a refused key by its position
-  package: kv
+  package: kv/store
   checks: [TestARefusedLongKeyIsPlacedByItsBytes]
 - id: KY06
   bug: released clients are sent names for which they reject a batch
@@ -3905,15 +3905,15 @@
   checks: [TestEarlierReleasesLearnThatTheyHaveLostALongName]
 - id: KY07
   bug: the length of a removed key overflows
-  package: kv
+  package: kv/store
   checks: [TestWatchNoticesALongKeyThatCameAndWent]
 - id: KY08
   bug: scans retain hundreds of long keys in each partition
-  package: kv
+  package: kv/store
   checks: [TestScansRetainFewLongKeys]
 - id: KY09
   bug: a snapshot with a long key cannot be loaded
-  package: kv
+  package: kv/store
   checks: [TestLongKeysNeedTheirLevel]
 - id: KY10
   bug: the notifications and invalidations of long keys are dropped

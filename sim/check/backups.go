@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -42,7 +42,7 @@ func (q *Sequential) BeginRestore() *Backup {
 }
 
 // Add records one key of the backup.
-func (b *Backup) Add(item *kv.Item) {
+func (b *Backup) Add(item *store.Item) {
 	name, domain := cellName(item.DB, item.Key), Domain([]byte(item.Key))
 	if _, twice := b.keys[name]; twice {
 		b.violate(BackupsConsistent, b.check.groupOfCell(name), domain, "has %q in two partitions", name)
@@ -115,7 +115,7 @@ func (b *Backup) comparable(c cell) cell {
 }
 
 // cellOf converts a stored key to the model's representation.
-func cellOf(item *kv.Item) cell {
+func cellOf(item *store.Item) cell {
 	deadline := func(ms int64) span { return span{}.after(ms) }
 	c := cell{kind: stringKey, value: string(slices.Concat(item.Chunks...)), expiry: deadline(item.ExpiresAt)}
 	if strings.HasPrefix(c.value, "HYLL") {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -26,14 +26,14 @@ func TestBackups(t *testing.T) {
 		var found []string
 		q := check.NewSequential(func() time.Duration { return 0 }, func(v check.Violation) { found = append(found, v.Check) })
 		q.Partitions = 1
-		replica, copied := kv.New(), kv.New()
-		replica.Apply(1, kv.RaiseCommand(kv.Level))
-		copied.Apply(1, kv.RaiseCommand(kv.Level))
+		replica, copied := store.New(), store.New()
+		replica.Apply(1, store.RaiseCommand(store.Level))
+		copied.Apply(1, store.RaiseCommand(store.Level))
 		var backup *check.Backup
 		for i, command := range []string{"RPUSH list a", "HSET hash field 1", "RPUSH list b"} {
 			ops, stamp := commandOps(command), uint64(10*(i+1))
-			data := kv.Command{Ops: ops, Session: kv.Session{ID: stamp, Born: stamp - 1, Serial: 1}}.AppendTo(nil)
-			reply, _ := kv.DecodeReply(replica.Apply(stamp, data))
+			data := store.Command{Ops: ops, Session: store.Session{ID: stamp, Born: stamp - 1, Serial: 1}}.AppendTo(nil)
+			reply, _ := store.DecodeReply(replica.Apply(stamp, data))
 			q.Track(ops)
 			q.EntryApplied(1, raft.Entry{Stamp: raft.Stamp(stamp), Data: data}, ops, reply.Results)
 			if i < c.copied {

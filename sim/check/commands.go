@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // commandModels has the model of each Redis command, limited to the forms that simulated clients use. Other options and
@@ -89,7 +89,7 @@ type evaluation struct {
 }
 
 // applyCommand returns the states in which a Redis command may leave s, given the reply that it got.
-func (c *call) applyCommand(s cells, op *kv.Op, answer *kv.Result) (after states) {
+func (c *call) applyCommand(s cells, op *store.Op, answer *store.Result) (after states) {
 	name := strings.ToLower(string(op.Args[0]))
 	m, known := commandModels[name]
 	if !known {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -38,9 +38,9 @@ func TestCommandModels(t *testing.T) {
 			for i, step := range strings.Split(c.script, "; ") {
 				command, reply, _ := strings.Cut(step, " → ")
 				p, now := h.NewProcess(), time.Duration(i+1)*100*time.Millisecond
-				p.Invoke(now, kv.DoOp(bytes.Fields([]byte(command))))
+				p.Invoke(now, store.DoOp(bytes.Fields([]byte(command))))
 				if reply != "?" {
-					p.Answer(now, kv.Result{Code: kv.OK, Value: []byte(strings.ReplaceAll(reply, " ", "\r\n"))})
+					p.Answer(now, store.Result{Code: store.OK, Value: []byte(strings.ReplaceAll(reply, " ", "\r\n"))})
 				}
 			}
 			if got := h.Check(time.Minute); got.Check != c.want {

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -56,7 +56,7 @@ type Operation struct {
 	contract    *Contract
 	client      *clientState
 	write       bool
-	ops         []kv.Op
+	ops         []store.Op
 	hashes      []uint64      // the hash of each element of ops
 	otherForm   []uint64      // see MayBeSentAs
 	readInRound bool          // see ReadInRound
@@ -90,12 +90,12 @@ type commandID struct {
 	serial uint64
 }
 
-func commandIDOf(g Group, s kv.Session) commandID {
+func commandIDOf(g Group, s store.Session) commandID {
 	return commandID{session{g, s.ID, s.Born}, s.Serial}
 }
 
 // idOf returns the ID under which the client has sent a command.
-func (c *Contract) idOf(g Group, s kv.Session) commandID {
+func (c *Contract) idOf(g Group, s store.Session) commandID {
 	return commandID{c.sessionOf(g, s.ID, s.Born), s.Serial}
 }
 
@@ -111,16 +111,16 @@ func (id commandID) String() string { return fmt.Sprintf("#%d of session %d", id
 
 // A command holds the observations of all copies that were sent with one ID.
 type command struct {
-	sent      bool       // its client has sent it
-	seen      raft.Stamp // the stamp that its first copy carried
-	ops       []kv.Op    // set only if it was sent to the coordinator
-	hash      uint64     // the hash of its operations
-	index     raft.Index // the index at which it ran, or zero
-	stamp     raft.Stamp // the stamp of that entry
-	reply     []byte     // its encoded reply
-	refused   kv.Verdict // the verdict with which it was finally refused, or zero
-	failed    bool       // its client was told that it will never run
-	forgotten bool       // it appeared in the log again after the store had dropped its reply
+	sent      bool          // its client has sent it
+	seen      raft.Stamp    // the stamp that its first copy carried
+	ops       []store.Op    // set only if it was sent to the coordinator
+	hash      uint64        // the hash of its operations
+	index     raft.Index    // the index at which it ran, or zero
+	stamp     raft.Stamp    // the stamp of that entry
+	reply     []byte        // its encoded reply
+	refused   store.Verdict // the verdict with which it was finally refused, or zero
+	failed    bool          // its client was told that it will never run
+	forgotten bool          // it appeared in the log again after the store had dropped its reply
 }
 
 // NewContract returns an empty Contract. The function now returns the simulated time, and report receives every
@@ -134,14 +134,14 @@ func NewContract(now func() time.Duration, report func(Violation)) *Contract {
 }
 
 // Begin is called when a client was asked to do ops.
-func (c *Contract) Begin(client Client, ops []kv.Op) *Operation {
+func (c *Contract) Begin(client Client, ops []store.Op) *Operation {
 	a := c.clients[client]
 	if a == nil {
 		a = &clientState{client: client}
 		c.clients[client] = a
 	}
 	o := &Operation{
-		contract: c, client: a, write: kv.Command{Ops: ops}.IsWrite(), ops: ops, hashes: c.hashEach(ops), newestStamp: a.newestStamp,
+		contract: c, client: a, write: store.Command{Ops: ops}.IsWrite(), ops: ops, hashes: c.hashEach(ops), newestStamp: a.newestStamp,
 	}
 	o.noteAmbiguities()
 	a.open = append(a.open, o)
@@ -167,7 +167,7 @@ func (c *Contract) CommandSent(client Client, g Group, body []byte) {
 // CommandSentAfter is like [Contract.CommandSent], for a request that carries the highest stamp that its sender has seen. The
 // command must run above that stamp, whether or not it belongs to an [Operation].
 func (c *Contract) CommandSentAfter(client Client, g Group, body []byte, seen raft.Stamp) {
-	sent, err := kv.DecodeCommand(body)
+	sent, err := store.DecodeCommand(body)
 	if err != nil || sent.Session.ID == 0 {
 		return
 	}
@@ -224,8 +224,8 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	if e.Kind != raft.Command {
 		return
 	}
-	run, err := kv.DecodeCommand(e.Data)
-	answer, unreadable := kv.DecodeReply(reply)
+	run, err := store.DecodeCommand(e.Data)
+	answer, unreadable := store.DecodeReply(reply)
 	if err != nil || unreadable != nil {
 		return
 	}
@@ -237,10 +237,10 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	id := c.idOf(g, run.Session)
 	cmd := c.command(id)
 	run.Ops = c.joined(id, run.Ops)
-	if cmd.index == 0 && answer.Verdict != kv.Denied {
+	if cmd.index == 0 && answer.Verdict != store.Denied {
 		c.replay(g, e, run.Ops, answer)
 	} else {
-		c.replay(g, e, run.Ops, kv.Reply{Verdict: answer.Verdict})
+		c.replay(g, e, run.Ops, store.Reply{Verdict: answer.Verdict})
 	}
 	switch hash := c.hashOps(withoutRules(run.Ops)); {
 	case len(run.Ops) == 0: // the command fetches the reply of a blocking pop, or takes that pop's place
@@ -251,7 +251,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		c.violate(ExactlyOnce, g, "index %d contains command %v, but a different command already had that ID", e.Index, id)
 	}
 	switch answer.Verdict {
-	case kv.Applied:
+	case store.Applied:
 		results := c.encode(answer.Results)
 		if cmd.index == 0 {
 			cmd.index, cmd.stamp, cmd.reply = e.Index, e.Stamp, bytes.Clone(results)
@@ -270,32 +270,32 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d and again at %d", id, cmd.index, e.Index)
 		}
 		c.sessions[id.session] = max(c.sessions[id.session], run.Session.Acked)
-	case kv.Forgotten:
+	case store.Forgotten:
 		if cmd.index == 0 {
 			c.violate(ExactlyOnce, g, "command %v was answered as a duplicate at index %d, but it had never run", id, e.Index)
 		}
-		mayPop := slices.ContainsFunc(run.Ops, func(op kv.Op) bool { return op.Kind == kv.Do || op.IsScript() })
+		mayPop := slices.ContainsFunc(run.Ops, func(op store.Op) bool { return op.Kind == store.Do || op.IsScript() })
 		if mayPop && cmd.index > c.abandoned[id.session] {
 			c.violate(ExactlyOnce, g, "the reply to command %v was discarded at index %d, although it may contain popped elements", id, e.Index)
 		}
 		cmd.forgotten = true
-	case kv.Misplaced:
+	case store.Misplaced:
 		if cmd.index != 0 {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d, but was sent to another partition at %d", id, cmd.index, e.Index)
 		}
 		cmd.refused = answer.Verdict
-	case kv.Fenced:
+	case store.Fenced:
 		if cmd.index != 0 {
 			c.violate(ExactlyOnce, g, "command %v ran at index %d, but was refused as fenced at %d", id, cmd.index, e.Index)
 		}
-	case kv.SessionExpired, kv.StaleSerial, kv.PiecesLost:
+	case store.SessionExpired, store.StaleSerial, store.PiecesLost:
 		cmd.refused = answer.Verdict
 	}
 }
 
 // withoutRules returns ops without the rules of their user, which may differ between the copies of a command.
-func withoutRules(ops []kv.Op) []kv.Op {
-	if !kv.HasScript(ops) {
+func withoutRules(ops []store.Op) []store.Op {
+	if !store.HasScript(ops) {
 		return ops
 	}
 	ops = slices.Clone(ops)
@@ -307,24 +307,24 @@ func withoutRules(ops []kv.Op) []kv.Op {
 
 // noteAbandoned records the sessions whose replies an entry discards after they have been idle for the documented time.
 func (c *Contract) noteAbandoned(g Group, e raft.Entry) {
-	for a := range kv.AbandonedIn(e.Data) {
-		if time.Duration(uint64(e.Stamp)-a.Used) >= kv.AbandonedRepliesTime {
+	for a := range store.AbandonedIn(e.Data) {
+		if time.Duration(uint64(e.Stamp)-a.Used) >= store.AbandonedRepliesTime {
 			c.abandoned[c.sessionOf(g, a.ID, a.Born)] = e.Index
 		}
 	}
 }
 
 // replay passes a valid command on to [Sequential].
-func (c *Contract) replay(g Group, e raft.Entry, ops []kv.Op, answer kv.Reply) {
-	if c.Sequential != nil && answer.Verdict != kv.Invalid {
+func (c *Contract) replay(g Group, e raft.Entry, ops []store.Op, answer store.Reply) {
+	if c.Sequential != nil && answer.Verdict != store.Invalid {
 		c.Sequential.EntryApplied(g, e, ops, answer.Results)
 	}
 }
 
 // withheld reports whether op is the marker with which a leader replaces an operation that needs more memory, or a
 // script that the leader has marked for the same reason.
-func withheld(op kv.Op) bool {
-	return (op.Kind > kv.RandomKey && op.Kind < kv.Piece) || op.Refusal != 0
+func withheld(op store.Op) bool {
+	return (op.Kind > store.RandomKey && op.Kind < store.Piece) || op.Refusal != 0
 }
 
 // mayRun checks that a command that has just run for the first time was allowed to run.
@@ -363,7 +363,7 @@ func (o *Operation) SetDeadline(until time.Duration) { o.deadline = until }
 func (o *Operation) Cancelled() { o.deadline = 0 }
 
 // Answered records the results that the client returned for the operation.
-func (o *Operation) Answered(results []kv.Result) {
+func (o *Operation) Answered(results []store.Result) {
 	o.mustKeepStreamOrder()
 	o.close()
 	for _, r := range results {
@@ -378,10 +378,10 @@ func (o *Operation) Answered(results []kv.Result) {
 // TooLarge, it uses the last such entry. The result certain is false if the entry may belong to another operation. That
 // happens if the client had an identical operation open at the same time, or if several entries match and the client
 // has sent refusal markers, which look the same for all operations.
-func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) {
+func (o *Operation) RanAt(results []store.Result) (stamp raft.Stamp, certain bool) {
 	// A batch that exceeds its size limit also gets TooLarge. The router then retries the call by itself, so only the
 	// last such reply counts.
-	retried := !slices.ContainsFunc(results, func(r kv.Result) bool { return r.Code != kv.TooLarge })
+	retried := !slices.ContainsFunc(results, func(r store.Result) bool { return r.Code != store.TooLarge })
 	stamps := o.Candidates(results)
 	switch {
 	case len(stamps) == 0:
@@ -394,7 +394,7 @@ func (o *Operation) RanAt(results []kv.Result) (stamp raft.Stamp, certain bool) 
 }
 
 // Candidates returns the sorted stamps of all entries in which the operation may have run with these results.
-func (o *Operation) Candidates(results []kv.Result) (stamps []raft.Stamp) {
+func (o *Operation) Candidates(results []store.Result) (stamps []raft.Stamp) {
 	c := o.contract
 	reply := bytes.Clone(c.encode(results))
 	for _, p := range slices.Concat(o.sent, o.reduced) {
@@ -457,7 +457,7 @@ func (o *Operation) mustUseItsTime() {
 	mayExpire := o.contract.lastStamp-o.contract.firstStamp >= raft.Stamp(o.contract.SessionTTL)
 	forgotten := func(p part) bool {
 		cmd := o.contract.commands[p.commandID]
-		return cmd != nil && (cmd.forgotten || (mayExpire && cmd.refused == kv.SessionExpired))
+		return cmd != nil && (cmd.forgotten || (mayExpire && cmd.refused == store.SessionExpired))
 	}
 	if left := o.deadline - o.contract.now(); left > 0 && !slices.ContainsFunc(slices.Concat(o.sent, o.reduced), forgotten) {
 		o.violate(TriedToTheEnd, 0, "gave up %v before its deadline\nrequest: %v", left, o.ops)
@@ -466,7 +466,7 @@ func (o *Operation) mustUseItsTime() {
 
 // mustHaveRun checks that an acknowledged write has run and produced the results that the client got. Its stamp must be
 // higher than any that the client had seen when the call began.
-func (o *Operation) mustHaveRun(results []kv.Result) {
+func (o *Operation) mustHaveRun(results []store.Result) {
 	c, reply := o.contract, bytes.Clone(o.contract.encode(results))
 	var ran *command
 	var group Group
@@ -531,21 +531,21 @@ func (c *Contract) command(id commandID) *command {
 
 // hadEffect reports whether the results may show an effect. They show none if nothing was popped, a Redis command
 // failed, a limit was reached, or a script was missing or needed another partition.
-func hadEffect(results []kv.Result) bool {
-	return slices.ContainsFunc(results, func(r kv.Result) bool {
-		return !slices.Contains([]kv.Code{kv.Absent, kv.Failed, kv.TooLarge, kv.MissingScript, kv.Elsewhere, kv.Aborted}, r.Code)
+func hadEffect(results []store.Result) bool {
+	return slices.ContainsFunc(results, func(r store.Result) bool {
+		return !slices.Contains([]store.Code{store.Absent, store.Failed, store.TooLarge, store.MissingScript, store.Elsewhere, store.Aborted}, r.Code)
 	})
 }
 
 // resultsIn returns the results of o within a command that has run.
-func (o *Operation) resultsIn(p part) []kv.Result {
+func (o *Operation) resultsIn(p part) []store.Result {
 	all := o.contract.commands[p.commandID].results()
 	return all[min(p.from, len(all)):min(p.from+len(o.ops), len(all))]
 }
 
 // results returns the results of a command that has run.
-func (c *command) results() []kv.Result {
-	reply, err := kv.DecodeReply(c.reply)
+func (c *command) results() []store.Result {
+	reply, err := store.DecodeReply(c.reply)
 	if err != nil {
 		panic(fmt.Sprintf("check: cannot decode a reply: %v", err))
 	}
@@ -553,12 +553,12 @@ func (c *command) results() []kv.Result {
 }
 
 // hashOps returns a hash that distinguishes different operations.
-func (c *Contract) hashOps(ops []kv.Op) uint64 {
-	c.buffer = kv.Command{Ops: ops}.AppendTo(c.buffer[:0])
+func (c *Contract) hashOps(ops []store.Op) uint64 {
+	c.buffer = store.Command{Ops: ops}.AppendTo(c.buffer[:0])
 	return extendHash(0, raft.Entry{Data: c.buffer})
 }
 
-func (c *Contract) hashEach(ops []kv.Op) (hashes []uint64) {
+func (c *Contract) hashEach(ops []store.Op) (hashes []uint64) {
 	for i := range ops {
 		hashes = append(hashes, c.hashOps(ops[i:i+1]))
 	}
@@ -566,8 +566,8 @@ func (c *Contract) hashEach(ops []kv.Op) (hashes []uint64) {
 }
 
 // encode returns results as bytes for comparison. The bytes are valid until the next call.
-func (c *Contract) encode(results []kv.Result) []byte {
-	c.buffer = kv.Reply{Verdict: kv.Applied, Results: results}.AppendTo(c.buffer[:0])
+func (c *Contract) encode(results []store.Result) []byte {
+	c.buffer = store.Reply{Verdict: store.Applied, Results: results}.AppendTo(c.buffer[:0])
 	return c.buffer
 }
 

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -13,7 +13,7 @@ import (
 
 // SentToCoordinator records that a client sent an encoded command to the coordinator.
 func (c *Contract) SentToCoordinator(client Client, body []byte) {
-	sent, err := kv.DecodeCommand(body)
+	sent, err := store.DecodeCommand(body)
 	if err != nil {
 		return
 	}
@@ -32,22 +32,22 @@ func (c *Contract) SentToCoordinator(client Client, body []byte) {
 }
 
 // decided records the effect of a Decide on the commands of its round.
-func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Result) {
+func (c *Contract) decided(g Group, e raft.Entry, d store.Decision, result store.Result) {
 	var calls []DecidedCall
 	for i, a := range d.Answers {
 		id := c.idOf(g, a.Session)
 		cmd, encoded := c.command(id), a.Reply
-		if result.Code != kv.OK {
+		if result.Code != store.OK {
 			encoded = nil
 			if objections := result.Objections(); i < len(objections) {
 				encoded = objections[i]
 			}
 		}
-		switch reply, err := kv.DecodeReply(encoded); {
+		switch reply, err := store.DecodeReply(encoded); {
 		case err != nil || len(encoded) == 0:
-		case reply.Verdict == kv.SessionExpired || reply.Verdict == kv.StaleSerial:
+		case reply.Verdict == store.SessionExpired || reply.Verdict == store.StaleSerial:
 			cmd.refused = reply.Verdict
-		case reply.Verdict != kv.Applied || result.Code != kv.OK:
+		case reply.Verdict != store.Applied || result.Code != store.OK:
 		case cmd.index != 0:
 			c.violate(ExactlyOnce, g, "command %v ran at index %d and again at %d", id, cmd.index, e.Index)
 		default:
@@ -58,14 +58,14 @@ func (c *Contract) decided(g Group, e raft.Entry, d kv.Decision, result kv.Resul
 			calls = append(calls, DecidedCall{cmd.ops, reply.Results})
 		}
 	}
-	if c.Sequential != nil && result.Code == kv.OK {
+	if c.Sequential != nil && result.Code == store.OK {
 		c.Sequential.RoundDecided(e, d, calls)
 	}
 }
 
 // MayBeSentAs records another form in which the client may send a blocking pop that spans several partitions.
-func (o *Operation) MayBeSentAs(op kv.Op) {
-	o.otherForm = o.contract.hashEach([]kv.Op{op})
+func (o *Operation) MayBeSentAs(op store.Op) {
+	o.otherForm = o.contract.hashEach([]store.Op{op})
 	o.noteAmbiguities()
 }
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -24,25 +24,25 @@ func newContractTest() *contractTest {
 	return d
 }
 
-func written(at uint64) []kv.Result { return []kv.Result{{Code: kv.OK, Version: at}} }
+func written(at uint64) []store.Result { return []store.Result{{Code: store.OK, Version: at}} }
 
 // numbered returns an encoded command of session 7.
-func numbered(serial, acked uint64, op kv.Op) []byte {
-	return kv.Command{Session: kv.Session{ID: 7, Serial: serial, Acked: acked}, Ops: []kv.Op{op}}.AppendTo(nil)
+func numbered(serial, acked uint64, op store.Op) []byte {
+	return store.Command{Session: store.Session{ID: 7, Serial: serial, Acked: acked}, Ops: []store.Op{op}}.AppendTo(nil)
 }
 
 // ask makes client 1 send a put with the given serial.
 func (d *contractTest) ask(value string, serial uint64) *check.Operation {
-	o := d.Begin(1, []kv.Op{put(value)})
+	o := d.Begin(1, []store.Op{put(value)})
 	d.CommandSent(1, 1, numbered(serial, 0, put(value)))
 	return o
 }
 
 // apply commits a command at the next index, with the given verdict and results.
-func (d *contractTest) apply(command []byte, v kv.Verdict, results ...kv.Result) {
+func (d *contractTest) apply(command []byte, v store.Verdict, results ...store.Result) {
 	d.last++
 	d.EntryApplied(1, raft.Entry{Index: d.last, Kind: raft.Command, Stamp: raft.Stamp(10 * d.last), Data: command},
-		kv.Reply{Verdict: v, Results: results}.AppendTo(nil))
+		store.Reply{Verdict: v, Results: results}.AppendTo(nil))
 }
 
 func TestContractChecksCanFail(t *testing.T) {
@@ -52,35 +52,35 @@ func TestContractChecksCanFail(t *testing.T) {
 		tell  func(d *contractTest)
 	}{
 		"a command runs twice": {check.ExactlyOnce, func(d *contractTest) {
-			d.apply(a, kv.Applied, written(10)...)
-			d.apply(a, kv.Applied, written(20)...)
+			d.apply(a, store.Applied, written(10)...)
+			d.apply(a, store.Applied, written(20)...)
 		}},
 		"two commands have one number": {check.ExactlyOnce, func(d *contractTest) {
-			d.apply(a, kv.Applied, written(10)...)
-			d.apply(b, kv.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
+			d.apply(b, store.Applied, written(10)...)
 		}},
-		"a command is remembered that never ran": {check.ExactlyOnce, func(d *contractTest) { d.apply(a, kv.Forgotten) }},
+		"a command is remembered that never ran": {check.ExactlyOnce, func(d *contractTest) { d.apply(a, store.Forgotten) }},
 		"a command runs after it was refused for good": {check.ExactlyOnce, func(d *contractTest) {
-			d.apply(a, kv.SessionExpired)
-			d.apply(a, kv.Applied, written(20)...)
+			d.apply(a, store.SessionExpired)
+			d.apply(a, store.Applied, written(20)...)
 		}},
 		"a command runs that its client thinks done with": {check.SessionOrder, func(d *contractTest) {
-			d.apply(numbered(2, 1, put("b")), kv.Applied, written(10)...)
-			d.apply(a, kv.Applied, written(20)...)
+			d.apply(numbered(2, 1, put("b")), store.Applied, written(10)...)
+			d.apply(a, store.Applied, written(20)...)
 		}},
 		"a write is older than what its client knew": {check.SessionOrder, func(d *contractTest) {
-			d.Begin(1, []kv.Op{{Kind: kv.Get, Key: []byte("x")}}).Answered(written(11))
+			d.Begin(1, []store.Op{{Kind: store.Get, Key: []byte("x")}}).Answered(written(11))
 			o := d.ask("a", 1)
-			d.apply(a, kv.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
 			o.Answered(written(10))
 		}},
 		"a write that failed for certain runs": {check.DefiniteFailure, func(d *contractTest) {
 			d.ask("a", 1).Failed()
-			d.apply(a, kv.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
 		}},
 		"a write that ran failed for certain": {check.DefiniteFailure, func(d *contractTest) {
 			o := d.ask("a", 1)
-			d.apply(a, kv.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
 			o.Failed()
 		}},
 		"a write is acknowledged that was never committed": {check.AcknowledgedDecided, func(d *contractTest) {
@@ -88,12 +88,12 @@ func TestContractChecksCanFail(t *testing.T) {
 		}},
 		"a write is acknowledged that was refused": {check.AcknowledgedDecided, func(d *contractTest) {
 			o := d.ask("a", 1)
-			d.apply(a, kv.StaleSerial)
+			d.apply(a, store.StaleSerial)
 			o.Answered(written(10))
 		}},
 		"an operation is answered before the one that it follows": {check.StreamOrder, func(d *contractTest) {
-			first := d.Begin(1, []kv.Op{get})
-			next := d.Begin(1, []kv.Op{part(0, 1)})
+			first := d.Begin(1, []store.Op{get})
+			next := d.Begin(1, []store.Op{part(0, 1)})
 			next.WaitFor(first)
 			next.Answered(written(10))
 			first.Answered(written(10))
@@ -104,13 +104,13 @@ func TestContractChecksCanFail(t *testing.T) {
 			next.OutcomeUnknown()
 		}},
 		"an operation is given up while there is time": {check.TriedToTheEnd, func(d *contractTest) {
-			o := d.Begin(1, []kv.Op{get})
+			o := d.Begin(1, []store.Op{get})
 			o.SetDeadline(2 * time.Second)
 			o.Failed()
 		}},
 		"a client is told of another outcome": {check.AcknowledgedDecided, func(d *contractTest) {
 			o := d.ask("a", 1)
-			d.apply(a, kv.Applied, kv.Result{Code: kv.Mismatch, Version: 3})
+			d.apply(a, store.Applied, store.Result{Code: store.Mismatch, Version: 3})
 			o.Answered(written(10))
 		}},
 	}
@@ -128,34 +128,34 @@ func TestContractAllows(t *testing.T) {
 	cases := map[string]func(d *contractTest){
 		"a repeated command is answered as before": func(d *contractTest) {
 			o := d.ask("a", 1)
-			d.apply(a, kv.Applied, written(10)...)
-			d.apply(a, kv.Applied, written(10)...)
-			d.apply(a, kv.Forgotten)
-			d.apply(a, kv.StaleSerial)
+			d.apply(a, store.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
+			d.apply(a, store.Forgotten)
+			d.apply(a, store.StaleSerial)
 			o.Answered(written(10))
 		},
 		"a write of unknown outcome runs late": func(d *contractTest) {
 			d.ask("a", 1).OutcomeUnknown()
-			d.apply(a, kv.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
 		},
 		"a write that was never sent fails for certain": func(d *contractTest) {
-			d.Begin(1, []kv.Op{put("a")}).Failed()
+			d.Begin(1, []store.Op{put("a")}).Failed()
 		},
 		"a write whose session had expired runs under another name": func(d *contractTest) {
 			o := d.ask("a", 1)
-			d.apply(a, kv.SessionExpired)
+			d.apply(a, store.SessionExpired)
 			d.CommandSent(1, 1, numbered(2, 1, put("a")))
-			d.apply(numbered(2, 1, put("a")), kv.Applied, written(20)...)
+			d.apply(numbered(2, 1, put("a")), store.Applied, written(20)...)
 			o.Answered(written(20))
 		},
 		"two that ask for the same are not told apart": func(d *contractTest) {
 			first, second := d.ask("a", 1), d.ask("a", 2)
-			d.apply(numbered(2, 0, put("a")), kv.Applied, written(10)...)
+			d.apply(numbered(2, 0, put("a")), store.Applied, written(10)...)
 			first.Failed()
 			second.Answered(written(10))
 		},
 		"an operation follows one that is over, whatever came of it": func(d *contractTest) {
-			lost, failed, next := d.Begin(1, []kv.Op{put("a")}), d.Begin(1, []kv.Op{put("b")}), d.Begin(1, []kv.Op{get})
+			lost, failed, next := d.Begin(1, []store.Op{put("a")}), d.Begin(1, []store.Op{put("b")}), d.Begin(1, []store.Op{get})
 			next.WaitFor(lost)
 			next.WaitFor(failed)
 			lost.OutcomeUnknown()
@@ -163,7 +163,7 @@ func TestContractAllows(t *testing.T) {
 			next.Answered(written(10))
 		},
 		"an operation that never begins is over before the one that it follows": func(d *contractTest) {
-			first, next := d.Begin(1, []kv.Op{put("a")}), d.Begin(1, []kv.Op{put("b")})
+			first, next := d.Begin(1, []store.Op{put("a")}), d.Begin(1, []store.Op{put("b")})
 			next.WaitFor(first)
 			next.Failed()
 		},
@@ -173,7 +173,7 @@ func TestContractAllows(t *testing.T) {
 			o.OutcomeUnknown()
 		},
 		"an operation is given up that its caller has cancelled": func(d *contractTest) {
-			o := d.Begin(1, []kv.Op{get})
+			o := d.Begin(1, []store.Op{get})
 			o.SetDeadline(2 * time.Second)
 			o.Cancelled()
 			o.Failed()
@@ -181,25 +181,25 @@ func TestContractAllows(t *testing.T) {
 		"an operation is given up because its session had expired": func(d *contractTest) {
 			o := d.ask("a", 1)
 			o.SetDeadline(2 * time.Second)
-			d.apply(a, kv.SessionExpired)
+			d.apply(a, store.SessionExpired)
 			o.OutcomeUnknown()
 		},
 		"an operation is given up because its answer is forgotten": func(d *contractTest) {
 			o := d.ask("a", 1)
 			o.SetDeadline(2 * time.Second)
-			d.apply(a, kv.Applied, written(10)...)
-			d.apply(a, kv.Forgotten)
+			d.apply(a, store.Applied, written(10)...)
+			d.apply(a, store.Forgotten)
 			o.OutcomeUnknown()
 		},
 		"a client that restarted knows nothing": func(d *contractTest) {
-			d.Begin(1, []kv.Op{{Kind: kv.Get, Key: []byte("x")}}).Answered(written(11))
+			d.Begin(1, []store.Op{{Kind: store.Get, Key: []byte("x")}}).Answered(written(11))
 			d.ClientRestarted(1)
 			o := d.ask("a", 1)
-			d.apply(a, kv.Applied, written(10)...)
+			d.apply(a, store.Applied, written(10)...)
 			o.Answered(written(10))
 		},
 		"what is not a command is left to others": func(d *contractTest) {
-			d.apply([]byte("nonsense"), kv.Invalid)
+			d.apply([]byte("nonsense"), store.Invalid)
 			d.EntryApplied(1, raft.Entry{Index: 2, Kind: raft.NoOp}, nil)
 		},
 	}
@@ -215,17 +215,17 @@ func TestContractAllows(t *testing.T) {
 // A pipeline may send a read twice in one command, with a write between the two.
 func TestRanAtFindsEachOccurrenceOfARead(t *testing.T) {
 	d := newContractTest()
-	before, after := kv.Result{Code: kv.Absent}, kv.Result{Code: kv.OK, Value: []byte("a"), Version: 10}
-	d.Begin(1, []kv.Op{get, put("a")})
-	read := d.Begin(1, []kv.Op{get})
-	command := kv.Command{Session: kv.Session{ID: 7, Serial: 1}, Ops: []kv.Op{get, put("a"), get}}.AppendTo(nil)
+	before, after := store.Result{Code: store.Absent}, store.Result{Code: store.OK, Value: []byte("a"), Version: 10}
+	d.Begin(1, []store.Op{get, put("a")})
+	read := d.Begin(1, []store.Op{get})
+	command := store.Command{Session: store.Session{ID: 7, Serial: 1}, Ops: []store.Op{get, put("a"), get}}.AppendTo(nil)
 	d.CommandSent(1, 1, command)
-	d.apply(command, kv.Applied, before, written(10)[0], after)
+	d.apply(command, store.Applied, before, written(10)[0], after)
 	for _, test := range []struct {
-		result kv.Result
+		result store.Result
 		want   raft.Stamp
-	}{{before, 10}, {after, 10}, {kv.Result{Code: kv.OK, Value: []byte("b"), Version: 10}, 0}} {
-		if stamp, certain := read.RanAt([]kv.Result{test.result}); stamp != test.want || certain {
+	}{{before, 10}, {after, 10}, {store.Result{Code: store.OK, Value: []byte("b"), Version: 10}, 0}} {
+		if stamp, certain := read.RanAt([]store.Result{test.result}); stamp != test.want || certain {
 			t.Errorf("RanAt(%v) = %d, %t; want %d, false", test.result, stamp, certain, test.want)
 		}
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -25,7 +25,7 @@ type decisionTest struct {
 
 func newDecisionTest() *decisionTest {
 	s := &decisionTest{directoryTest: newDirectoryTest()}
-	s.directoryTest.change(func(m *ring.Map) { m.Level, m.Members[3].State = kv.FirstLevel, ring.Active })
+	s.directoryTest.change(func(m *ring.Map) { m.Level, m.Members[3].State = store.FirstLevel, ring.Active })
 	s.controller = check.NewController(s.Directory, s.detector, check.ControllerTimes{Down: time.Second, Debounce: time.Second})
 	s.levels = check.NewLevels(s.Directory)
 	s.controller.Started(1)
@@ -47,7 +47,7 @@ func (s *decisionTest) round(edit func(*wire.NodeStatus)) {
 		if n == 0 {
 			replica.Raft.Role = raft.Leader
 		}
-		status := wire.NodeStatus{ID: actors.NodeID(n + 1), Request: s.rounds, Recovered: true, Level: kv.Level, Replicas: []message.Status{replica}}
+		status := wire.NodeStatus{ID: actors.NodeID(n + 1), Request: s.rounds, Recovered: true, Level: store.Level, Replicas: []message.Status{replica}}
 		if n+1 == 3 {
 			edit(&status)
 		}
@@ -64,7 +64,7 @@ func (s *decisionTest) propose(steps directory.Steps) {
 // raiseMap raises the map to the feature level of typed keys, and makes the given nodes store it.
 func (s *decisionTest) raiseMap(stored ...check.Node) {
 	before := s.Map()
-	s.change(func(m *ring.Map) { m.Level = kv.TypesLevel })
+	s.change(func(m *ring.Map) { m.Level = store.TypesLevel })
 	s.levels.MapChanged(before, s.Map())
 	for _, n := range stored {
 		s.MapSealed(n, s.Map().Epoch)
@@ -83,8 +83,8 @@ func TestDecisionChecks(t *testing.T) {
 	cutOff := func(s *wire.NodeStatus) { s.Hearings = []wire.Hearing{{Node: 2, Deaf: true}} }
 	move := func(to ...ring.NodeID) directory.Steps { return directory.Steps{Moves: []ring.Move{{To: to}}} }
 	down := directory.Steps{Members: []ring.Member{{ID: 3, Down: true}}}
-	typed := kv.Command{Ops: []kv.Op{{Kind: kv.PutExpiring, Key: []byte("k"), TTL: 1}}}.AppendTo(nil)
-	raise := kv.RaiseCommand(kv.TypesLevel)
+	typed := store.Command{Ops: []store.Op{{Kind: store.PutExpiring, Key: []byte("k"), TTL: 1}}}.AppendTo(nil)
+	raise := store.RaiseCommand(store.TypesLevel)
 	for _, c := range []struct {
 		name, check string // check is empty if the case must pass
 		tell        func(test)
@@ -112,8 +112,8 @@ func TestDecisionChecks(t *testing.T) {
 		{"all replicas", "", func(s test) { s.Settled() }},
 		{"too few replicas", check.PlacedWell, func(s test) { s.change(func(m *ring.Map) { m.Settings.Replicas = 4 }); s.Settled() }},
 
-		{"all support a level", "", func(s test) { s.round(well); s.levels.RiseProposed(kv.Level) }},
-		{"an older release", check.LevelsAgreed, func(s test) { s.round(func(n *wire.NodeStatus) { n.Level-- }); s.levels.RiseProposed(kv.Level) }},
+		{"all support a level", "", func(s test) { s.round(well); s.levels.RiseProposed(store.Level) }},
+		{"an older release", check.LevelsAgreed, func(s test) { s.round(func(n *wire.NodeStatus) { n.Level-- }); s.levels.RiseProposed(store.Level) }},
 		{"a held level", check.LevelsAgreed, func(s test) { s.raiseMap(); s.levels.Holds(2, true); s.raiseMapAgain() }},
 		{"a finished trial", "", func(s test) {
 			s.raiseMap()
@@ -122,7 +122,7 @@ func TestDecisionChecks(t *testing.T) {
 			s.raiseMapAgain()
 		}},
 		{"the first level is not held", "", func(s test) { s.levels.Holds(2, true); s.raiseMap() }},
-		{"a map on all disks", "", func(s test) { s.raiseMap(1, 2, 3, 4); s.log(raise, 0); s.log(typed, kv.TypesLevel) }},
+		{"a map on all disks", "", func(s test) { s.raiseMap(1, 2, 3, 4); s.log(raise, 0); s.log(typed, store.TypesLevel) }},
 		{"a disk without the map", check.LevelsAgreed, func(s test) { s.raiseMap(1, 2, 3); s.log(raise, 0) }},
 		{"a command before its level", check.LevelsKept, func(s test) { s.raiseMap(); s.log(typed, 0) }},
 		{"a request before its level", check.LevelsKept, func(s test) { s.levels.RequestSent(1, typed, false) }},

@@ -9,7 +9,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -17,7 +17,7 @@ import (
 // in every database.
 
 // Databases lists the databases that the model knows. Clients may swap and flush all of them except database 0.
-var Databases = []uint8{0, 1, kv.Databases - 1}
+var Databases = []uint8{0, 1, store.Databases - 1}
 
 // PrivateDatabases lists pairs of further databases. Only one family of keys may use each pair, so the model knows
 // their sizes.
@@ -38,11 +38,11 @@ var databasePrefix = regexp.MustCompile(`^db\d+/`)
 
 // cellNames returns the cells that an operation may use. Once a key is outside database 0, a swap may carry it to
 // any other.
-func cellNames(op *kv.Op) (names []string) {
+func cellNames(op *store.Op) (names []string) {
 	databases := Databases[:1]
 	if !slices.Contains(Databases, op.DB) {
 		databases = []uint8{op.DB, op.DB ^ 1}
-	} else if op.DB != 0 || (op.Kind == kv.Do && string(op.Args[0]) == "MOVE") {
+	} else if op.DB != 0 || (op.Kind == store.Do && string(op.Args[0]) == "MOVE") {
 		databases = Databases
 	}
 	for _, key := range usedKeys(*op) {
@@ -55,12 +55,12 @@ func cellNames(op *kv.Op) (names []string) {
 
 // changesDatabase reports whether an operation changes all keys of a database other than 0. It then affects every
 // domain in the partition of op.Key, or in all partitions if keys can move.
-func changesDatabase(op *kv.Op) bool {
-	return (op.Kind == kv.Swap || (op.Kind == kv.Clear && op.OnlyDB)) && !usesAllPartitions(*op)
+func changesDatabase(op *store.Op) bool {
+	return (op.Kind == store.Swap || (op.Kind == store.Clear && op.OnlyDB)) && !usesAllPartitions(*op)
 }
 
 // flushesAll reports whether an operation removes the keys of every domain.
-func flushesAll(op *kv.Op) bool { return op.Kind == kv.Clear && !op.OnlyDB }
+func flushesAll(op *store.Op) bool { return op.Kind == store.Clear && !op.OnlyDB }
 
 // size counts the keys in one of the [PrivateDatabases].
 func (c *call) size(s cells, db uint8) (n int64) {
@@ -71,7 +71,7 @@ func (c *call) size(s cells, db uint8) (n int64) {
 }
 
 // applyToDatabase returns the state after a swap or a flush.
-func (c *call) applyToDatabase(before cells, op *kv.Op) cells {
+func (c *call) applyToDatabase(before cells, op *store.Op) cells {
 	after := before
 	if flushesAll(op) {
 		for i := range before {
@@ -83,7 +83,7 @@ func (c *call) applyToDatabase(before cells, op *kv.Op) cells {
 		key, inside := strings.CutPrefix(name, cellName(op.DB, ""))
 		switch {
 		case !inside:
-		case op.Kind == kv.Swap:
+		case op.Kind == store.Swap:
 			j := c.cellOf(cellName(op.OtherDB, key))
 			after = after.with(i, before.at(j).rewritten()).with(j, before.at(i).rewritten())
 		case before.at(i).present():
@@ -138,7 +138,7 @@ func swappableCells(among []string) (names []string) {
 	for _, name := range among {
 		for _, db := range Databases[1:] {
 			if key, inside := strings.CutPrefix(name, cellName(db, "")); inside {
-				names = append(names, cellNames(&kv.Op{Kind: kv.Get, DB: db, Key: []byte(key)})...)
+				names = append(names, cellNames(&store.Op{Kind: store.Get, DB: db, Key: []byte(key)})...)
 			}
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -15,8 +15,8 @@ import (
 // the linearizability model knows are never in the scope, so that model needs no rule for eviction.
 
 // noteEvictionSetting records the changes of the setting among operations that have taken effect.
-func (c *Contract) noteEvictionSetting(ops []kv.Op, results []kv.Result) {
-	if len(ops) == 1 && len(results) == 1 && ops[0].Kind == kv.SetEviction && results[0].Code == kv.OK {
+func (c *Contract) noteEvictionSetting(ops []store.Op, results []store.Result) {
+	if len(ops) == 1 && len(results) == 1 && ops[0].Kind == store.SetEviction && results[0].Code == store.OK {
 		change, parts, _ := ops[0].EvictionChange()
 		c.eviction = c.eviction.With(change, parts)
 	}
@@ -27,32 +27,32 @@ func (c *Contract) Eviction() eviction.Setting { return c.eviction }
 
 // A victimState is what a store held for a victim before its entry.
 type victimState struct {
-	kv.Victim
+	store.Victim
 	expiresAt int64
 	// result is the answer to a read of the key. It is zero if the key was locked.
-	result kv.Result
+	result store.Result
 }
 
 // BeforeEntry examines the victims of an entry that a store is the first to apply. The caller calls the result after the
 // store has applied the entry.
-func (c *Contract) BeforeEntry(g Group, e raft.Entry, store Store) (applied func()) {
-	victims := slices.Collect(kv.VictimsOf(e.Data))
+func (c *Contract) BeforeEntry(g Group, e raft.Entry, replica Store) (applied func()) {
+	victims := slices.Collect(store.VictimsOf(e.Data))
 	if len(victims) == 0 {
 		return func() {}
 	}
 	var before []victimState
-	deadlines := deadlinesIn(store)
+	deadlines := deadlinesIn(replica)
 	for _, v := range victims {
 		if expiresAt, present := deadlines[cellName(v.DB, string(v.Key))]; present {
 			state := victimState{Victim: v, expiresAt: expiresAt}
-			if reply := (&replay{store: store}).read(kv.Op{Kind: kv.Exists, DB: v.DB, Key: v.Key}); reply.Verdict == kv.Applied {
+			if reply := (&replay{store: replica}).read(store.Op{Kind: store.Exists, DB: v.DB, Key: v.Key}); reply.Verdict == store.Applied {
 				state.result = reply.Results[0]
 			}
 			before = append(before, state)
 		}
 	}
 	return func() {
-		after := deadlinesIn(store)
+		after := deadlinesIn(replica)
 		for _, v := range before {
 			_, stays := after[cellName(v.DB, string(v.Key))]
 			if hasExpired := v.expiresAt != 0 && v.expiresAt < timeOfEntry(e).Milliseconds(); !stays && !hasExpired {
@@ -63,9 +63,9 @@ func (c *Contract) BeforeEntry(g Group, e raft.Entry, store Store) (applied func
 }
 
 // deadlinesIn returns the deadline of each key in a store, or zero, by the name of its cell.
-func deadlinesIn(store Store) map[string]int64 {
+func deadlinesIn(replica Store) map[string]int64 {
 	deadlines := map[string]int64{}
-	for item := range store.(listingStore).Items() {
+	for item := range replica.(listingStore).Items() {
 		deadlines[cellName(item.DB, item.Key)] = item.ExpiresAt
 	}
 	return deadlines

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -22,7 +22,7 @@ func partitionsOf(keys []string, layout ring.Layout) (list []int) {
 }
 
 // usedKeys returns the keys that operations use, including those that a script does not declare.
-func usedKeys(ops ...kv.Op) (keys []string) {
+func usedKeys(ops ...store.Op) (keys []string) {
 	for i := range ops {
 		if ops[i].IsScript() {
 			keys = append(keys, parseTransfer(&ops[i]).keys...)
@@ -36,27 +36,27 @@ func usedKeys(ops ...kv.Op) (keys []string) {
 }
 
 // spans reports whether operations use several partitions of a layout.
-func spans(ops []kv.Op, layout ring.Layout) bool {
+func spans(ops []store.Op, layout ring.Layout) bool {
 	return layout.Span() > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(usedKeys(ops...), layout)) > 1)
 }
 
 // usesAllPartitions reports whether op affects whole databases in all partitions. Its Key is then the name of a family.
-func usesAllPartitions(op kv.Op) bool { return op.Keyless() && bytes.HasPrefix(op.Key, []byte("<")) }
+func usesAllPartitions(op store.Op) bool { return op.Keyless() && bytes.HasPrefix(op.Key, []byte("<")) }
 
 // refusedWhole reports whether the results are consistent with a limit having rejected the whole call.
 func (c *call) refusedWhole() bool {
 	if !c.answered() {
 		return c.mayBeRefusal(nil)
 	}
-	refusal := func(r kv.Result) bool { return c.mayBeRefusal(&r) }
-	other := func(r kv.Result) bool { return !refusal(r) && r.Code != kv.Aborted }
+	refusal := func(r store.Result) bool { return c.mayBeRefusal(&r) }
+	other := func(r store.Result) bool { return !refusal(r) && r.Code != store.Aborted }
 	return slices.ContainsFunc(c.results, refusal) && !slices.ContainsFunc(c.results, other)
 }
 
 // wroteNothing reports whether the answers say that no write has succeeded.
 func (c *call) wroteNothing() bool {
 	for i, r := range c.results {
-		if r.Code == kv.OK && c.ops[i].IsWrite() {
+		if r.Code == store.OK && c.ops[i].IsWrite() {
 			return false
 		}
 	}

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
 func TestFamilies(t *testing.T) {
-	type ops = []kv.Op
-	type results = []kv.Result
+	type ops = []store.Op
+	type results = []store.Result
 	// A step is a call that overlaps with the other calls of its wave. If it has no results, its outcome is unknown.
 	type step struct {
 		wave    time.Duration
@@ -20,19 +20,19 @@ func TestFamilies(t *testing.T) {
 		follows bool // it is pipelined after the previous step
 	}
 	a, b := []byte("<f>a"), []byte("<f>b")
-	setA, setB := kv.Op{Kind: kv.Put, Key: a, Value: []byte("1")}, kv.Op{Kind: kv.Put, Key: b, Value: []byte("1")}
-	getA, getB := kv.Op{Kind: kv.Get, Key: a}, kv.Op{Kind: kv.Get, Key: b}
-	flushAll := kv.Op{Kind: kv.Clear, Key: []byte("<other>")}
-	size := kv.Op{Kind: kv.Size, DB: 2, Key: []byte("<f>")}
-	inDatabase := func(op kv.Op) kv.Op { op.DB = 2; return op }
+	setA, setB := store.Op{Kind: store.Put, Key: a, Value: []byte("1")}, store.Op{Kind: store.Put, Key: b, Value: []byte("1")}
+	getA, getB := store.Op{Kind: store.Get, Key: a}, store.Op{Kind: store.Get, Key: b}
+	flushAll := store.Op{Kind: store.Clear, Key: []byte("<other>")}
+	size := store.Op{Kind: store.Size, DB: 2, Key: []byte("<f>")}
+	inDatabase := func(op store.Op) store.Op { op.DB = 2; return op }
 	do := func(command string) ops {
 		var args [][]byte
 		for _, word := range strings.Fields(command) {
 			args = append(args, []byte(word))
 		}
-		return ops{kv.DoOp(args)}
+		return ops{store.DoOp(args)}
 	}
-	full := kv.Result{Code: kv.OutOfMemory}
+	full := store.Result{Code: store.OutOfMemory}
 	for _, c := range []struct {
 		claim string
 		steps []step
@@ -67,7 +67,7 @@ func TestFamilies(t *testing.T) {
 		}, check.Violated},
 		{"DBSIZE sees no half of a write", []step{
 			{1, ops{inDatabase(setA), inDatabase(setB)}, results{done, done}, false},
-			{1, ops{size}, results{{Code: kv.OK, Number: 1}}, false},
+			{1, ops{size}, results{{Code: store.OK, Number: 1}}, false},
 		}, check.Violated},
 		{"a member that moves is always in the union", []step{
 			{1, do("SADD <f>a m"), results{saw(":1\r\n")}, false},

@@ -11,7 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -23,7 +23,7 @@ type History struct {
 	ClockError time.Duration
 	// LimitedMemory says that writes may be refused for lack of memory.
 	LimitedMemory bool
-	// LimitedDisk says that writes may be refused with [kv.DiskFull].
+	// LimitedDisk says that writes may be refused with [store.DiskFull].
 	LimitedDisk bool
 	// Partitions is the initial number of partitions. It is needed only if clients swap or flush databases, or use
 	// families.
@@ -44,10 +44,10 @@ type History struct {
 // never.
 type call struct {
 	process   int
-	ops       []kv.Op
+	ops       []store.Op
 	called    int64
 	returned  int64 // zero if the call got no answer, or its outcome is unknown
-	results   []kv.Result
+	results   []store.Result
 	failed    bool
 	follows   []*call  // see Process.Follow
 	followed  bool     // another call follows this one
@@ -81,7 +81,7 @@ func (h *History) NewProcess() *Process {
 
 // Invoke records that the process begins a call at the simulated time now. The ops run atomically, and must belong to
 // one domain.
-func (p *Process) Invoke(now time.Duration, ops ...kv.Op) {
+func (p *Process) Invoke(now time.Duration, ops ...store.Op) {
 	h := p.history
 	p.open = &call{process: p.number, ops: ops, called: h.tick(now), mayRefuse: h.LimitedMemory, mayBeFull: h.LimitedDisk,
 		spans: spans(ops, cmp.Or(h.layout, ring.Layout{Count: h.Partitions})), keysMove: h.KeysMove, exact: h.ExactWatches}
@@ -107,7 +107,7 @@ func (p *Process) Follow(other *Process) {
 func (p *Process) MayRunInRound() { p.open.inRound = true }
 
 // Answer notes that the running call was answered, with a result for each operation.
-func (p *Process) Answer(now time.Duration, results ...kv.Result) {
+func (p *Process) Answer(now time.Duration, results ...store.Result) {
 	p.open.returned, p.open.results = p.history.tick(now), results
 	p.open = nil
 }

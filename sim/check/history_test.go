@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -15,30 +15,32 @@ import (
 type line struct {
 	client   int
 	from, to time.Duration
-	op       kv.Op
-	result   kv.Result
+	op       store.Op
+	result   store.Result
 	failed   bool
 }
 
-func put(value string) kv.Op { return kv.Op{Kind: kv.Put, Key: []byte("k"), Value: []byte(value)} }
-
-func overwrite(at int64, value string) kv.Op {
-	return kv.Op{Kind: kv.Overwrite, Key: []byte("k"), Offset: at, Value: []byte(value)}
+func put(value string) store.Op {
+	return store.Op{Kind: store.Put, Key: []byte("k"), Value: []byte(value)}
 }
 
-func part(from, until int64) kv.Op {
-	return kv.Op{Kind: kv.Range, Key: []byte("k"), Offset: from, Until: until}
+func overwrite(at int64, value string) store.Op {
+	return store.Op{Kind: store.Overwrite, Key: []byte("k"), Offset: at, Value: []byte(value)}
 }
 
-func add(delta int64) kv.Op { return kv.Op{Kind: kv.Add, Key: []byte("k"), Delta: delta} }
+func part(from, until int64) store.Op {
+	return store.Op{Kind: store.Range, Key: []byte("k"), Offset: from, Until: until}
+}
 
-var get = kv.Op{Kind: kv.Get, Key: []byte("k")}
+func add(delta int64) store.Op { return store.Op{Kind: store.Add, Key: []byte("k"), Delta: delta} }
 
-func saw(value string) kv.Result { return kv.Result{Code: kv.OK, Value: []byte(value)} }
+var get = store.Op{Kind: store.Get, Key: []byte("k")}
+
+func saw(value string) store.Result { return store.Result{Code: store.OK, Value: []byte(value)} }
 
 var (
-	done   = kv.Result{Code: kv.OK}
-	absent = kv.Result{Code: kv.Absent}
+	done   = store.Result{Code: store.OK}
+	absent = store.Result{Code: store.Absent}
 )
 
 func TestLinearizability(t *testing.T) {
@@ -74,75 +76,75 @@ func TestLinearizability(t *testing.T) {
 			{1, 3, 4, get, saw("a"), false},
 		}, check.Violated},
 		{"an append is applied once", []line{
-			{0, 1, 2, kv.Op{Kind: kv.Append, Key: []byte("k"), Value: []byte("x")}, kv.Result{Code: kv.OK, Number: 1}, false},
+			{0, 1, 2, store.Op{Kind: store.Append, Key: []byte("k"), Value: []byte("x")}, store.Result{Code: store.OK, Number: 1}, false},
 			{1, 3, 4, get, saw("xx"), false},
 		}, check.Violated},
 		{"an increment starts from what is there", []line{
 			{0, 1, 2, put("41"), done, false},
-			{0, 3, 4, add(1), kv.Result{Code: kv.OK, Number: 42}, false},
+			{0, 3, 4, add(1), store.Result{Code: store.OK, Number: 42}, false},
 			{1, 5, 6, get, saw("42"), false},
 		}, check.Pass},
 		{"a sum that is no number any more is refused and changes nothing", []line{
-			{0, 1, 2, add(math.MinInt64), kv.Result{Code: kv.OK, Number: math.MinInt64}, false},
-			{0, 3, 4, add(-1), kv.Result{Code: kv.Overflow}, false},
-			{0, 5, 6, add(math.MaxInt64), kv.Result{Code: kv.OK, Number: -1}, false},
+			{0, 1, 2, add(math.MinInt64), store.Result{Code: store.OK, Number: math.MinInt64}, false},
+			{0, 3, 4, add(-1), store.Result{Code: store.Overflow}, false},
+			{0, 5, 6, add(math.MaxInt64), store.Result{Code: store.OK, Number: -1}, false},
 			{1, 7, 8, get, saw("-1"), false},
 		}, check.Pass},
 		{"a sum that is a number is not refused", []line{
-			{0, 1, 2, add(5), kv.Result{Code: kv.OK, Number: 5}, false},
-			{0, 3, 4, add(-1), kv.Result{Code: kv.Overflow}, false},
+			{0, 1, 2, add(5), store.Result{Code: store.OK, Number: 5}, false},
+			{0, 3, 4, add(-1), store.Result{Code: store.Overflow}, false},
 		}, check.Violated},
 		{"a condition that failed changed nothing", []line{
 			{0, 1, 2, put("a"), done, false},
-			{0, 3, 4, kv.Op{Kind: kv.Put, Key: []byte("k"), Value: []byte("b"), If: kv.IfAbsent}, kv.Result{Code: kv.Mismatch}, false},
+			{0, 3, 4, store.Op{Kind: store.Put, Key: []byte("k"), Value: []byte("b"), If: store.IfAbsent}, store.Result{Code: store.Mismatch}, false},
 			{1, 5, 6, get, saw("a"), false},
 		}, check.Pass},
 		{"a condition may not fail that holds", []line{
 			{0, 1, 2, put("a"), done, false},
-			{0, 3, 4, kv.Op{Kind: kv.Put, Key: []byte("k"), Value: []byte("b"), If: kv.IfValue, Expected: []byte("a")},
-				kv.Result{Code: kv.Mismatch}, false},
+			{0, 3, 4, store.Op{Kind: store.Put, Key: []byte("k"), Value: []byte("b"), If: store.IfValue, Expected: []byte("a")},
+				store.Result{Code: store.Mismatch}, false},
 		}, check.Violated},
 		{"a part is that of the value", []line{
 			{0, 1, 2, put("abcdef"), done, false},
-			{1, 3, 4, part(1, -1), kv.Result{Code: kv.OK, Value: []byte("bcde"), Number: 6}, false},
-			{1, 5, 6, part(-9, 2), kv.Result{Code: kv.OK, Value: []byte("ab"), Number: 6}, false},
-			{1, 7, 8, part(5, 3), kv.Result{Code: kv.OK, Value: []byte{}, Number: 6}, false},
+			{1, 3, 4, part(1, -1), store.Result{Code: store.OK, Value: []byte("bcde"), Number: 6}, false},
+			{1, 5, 6, part(-9, 2), store.Result{Code: store.OK, Value: []byte("ab"), Number: 6}, false},
+			{1, 7, 8, part(5, 3), store.Result{Code: store.OK, Value: []byte{}, Number: 6}, false},
 		}, check.Pass},
 		{"a part may not come from elsewhere", []line{
 			{0, 1, 2, put("abcdef"), done, false},
-			{1, 3, 4, part(1, -1), kv.Result{Code: kv.OK, Value: []byte("abcd"), Number: 6}, false},
+			{1, 3, 4, part(1, -1), store.Result{Code: store.OK, Value: []byte("abcd"), Number: 6}, false},
 		}, check.Violated},
 		{"a part may not be one of an older value", []line{
 			{0, 1, 2, put("abc"), done, false},
 			{0, 3, 4, put("abd"), done, false},
-			{1, 5, 6, part(2, 0), kv.Result{Code: kv.OK, Value: []byte("c"), Number: 3}, false},
+			{1, 5, 6, part(2, 0), store.Result{Code: store.OK, Value: []byte("c"), Number: 3}, false},
 		}, check.Violated},
 		{"a part tells how long the whole is", []line{
 			{0, 1, 2, put("abcdef"), done, false},
-			{1, 3, 4, part(0, 2), kv.Result{Code: kv.OK, Value: []byte("ab"), Number: 2}, false},
+			{1, 3, 4, part(0, 2), store.Result{Code: store.OK, Value: []byte("ab"), Number: 2}, false},
 		}, check.Violated},
 		{"there is no part of what is absent", []line{
 			{1, 3, 4, part(0, 2), absent, false},
-			{1, 5, 6, part(0, 2), kv.Result{Code: kv.OK, Value: []byte{}}, false},
+			{1, 5, 6, part(0, 2), store.Result{Code: store.OK, Value: []byte{}}, false},
 		}, check.Violated},
 		{"an overwrite replaces, and grows with zeros", []line{
-			{0, 1, 2, overwrite(2, "x"), kv.Result{Code: kv.OK, Number: 3}, false},
-			{0, 3, 4, overwrite(0, "ab"), kv.Result{Code: kv.OK, Number: 3}, false},
-			{0, 5, 6, overwrite(2, "cd"), kv.Result{Code: kv.OK, Number: 4}, false},
+			{0, 1, 2, overwrite(2, "x"), store.Result{Code: store.OK, Number: 3}, false},
+			{0, 3, 4, overwrite(0, "ab"), store.Result{Code: store.OK, Number: 3}, false},
+			{0, 5, 6, overwrite(2, "cd"), store.Result{Code: store.OK, Number: 4}, false},
 			{1, 7, 8, get, saw("abcd"), false},
 		}, check.Pass},
 		{"an overwrite keeps what is around it", []line{
 			{0, 1, 2, put("abcd"), done, false},
-			{0, 3, 4, overwrite(1, "x"), kv.Result{Code: kv.OK, Number: 4}, false},
+			{0, 3, 4, overwrite(1, "x"), store.Result{Code: store.OK, Number: 4}, false},
 			{1, 5, 6, get, saw("ax"), false},
 		}, check.Violated},
 		{"a gap is filled with zeros", []line{
-			{0, 1, 2, overwrite(1, "x"), kv.Result{Code: kv.OK, Number: 2}, false},
+			{0, 1, 2, overwrite(1, "x"), store.Result{Code: store.OK, Number: 2}, false},
 			{1, 3, 4, get, saw(" x"), false},
 		}, check.Violated},
 		{"a read tells the stamp of the write it saw", []line{
-			{0, 1, 2, put("a"), kv.Result{Code: kv.OK, Version: 7}, false},
-			{1, 3, 4, get, kv.Result{Code: kv.OK, Value: []byte("a"), Version: 6}, false},
+			{0, 1, 2, put("a"), store.Result{Code: store.OK, Version: 7}, false},
+			{1, 3, 4, get, store.Result{Code: store.OK, Value: []byte("a"), Version: 6}, false},
 		}, check.Violated},
 	}
 	for _, c := range cases {
@@ -163,8 +165,8 @@ func TestManyUnansweredWritesWithoutEffect(t *testing.T) {
 		lines = append(lines, line{client + 1, 1, 0, overwrite(int64(client), "x"), done, false})
 	}
 	lines = append(lines, line{0, 2, 3, get, absent, false})
-	putOther := kv.Op{Kind: kv.Put, Key: []byte("other"), Value: []byte("a")}
-	getOther := kv.Op{Kind: kv.Get, Key: []byte("other")}
+	putOther := store.Op{Kind: store.Put, Key: []byte("other"), Value: []byte("a")}
+	getOther := store.Op{Kind: store.Get, Key: []byte("other")}
 	lines = append(lines, line{21, 1, 0, putOther, done, false}, line{0, 4, 5, getOther, saw("a"), false})
 	if got := tell(lines).Check(10 * time.Second).Verdict; got != check.Pass {
 		t.Errorf("the verdict is %v", got)
@@ -180,16 +182,16 @@ func TestManyUnansweredWritesWithoutEffect(t *testing.T) {
 func tell(lines []line) *check.History {
 	batches := make([]batch, len(lines))
 	for i, l := range lines {
-		batches[i] = batch{l.client, l.from, l.to, []kv.Op{l.op}, nil}
+		batches[i] = batch{l.client, l.from, l.to, []store.Op{l.op}, nil}
 		if !l.failed {
-			batches[i].results = []kv.Result{l.result}
+			batches[i].results = []store.Result{l.result}
 		}
 	}
 	return tellBatches(batches)
 }
 
 func TestHistoryResultNamesTheKey(t *testing.T) {
-	elsewhere := kv.Op{Kind: kv.Put, Key: []byte("sound"), Value: []byte("b")}
+	elsewhere := store.Op{Kind: store.Put, Key: []byte("sound"), Value: []byte("b")}
 	h := tell([]line{
 		{0, 1, 2, elsewhere, done, false},
 		{0, 3, 4, put("a"), done, false},
@@ -232,7 +234,7 @@ func TestUnexplained(t *testing.T) {
 }
 
 func TestPipelineKeepsOrder(t *testing.T) {
-	for want, result := range map[check.Verdict]kv.Result{check.Pass: saw("a"), check.Violated: absent} {
+	for want, result := range map[check.Verdict]store.Result{check.Pass: saw("a"), check.Violated: absent} {
 		var h check.History
 		writer, reader := h.NewProcess(), h.NewProcess()
 		writer.Invoke(1, put("a"))

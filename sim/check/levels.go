@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -100,7 +100,7 @@ func (l *Levels) MapChanged(before, after ring.Map) {
 
 // mustNotBeHeld checks that only the operator raises a map of which a member holds the level.
 func (l *Levels) mustNotBeHeld(m ring.Map, level uint64) {
-	if m.Level == kv.FirstLevel || l.finished[m.Epoch] {
+	if m.Level == store.FirstLevel || l.finished[m.Epoch] {
 		return
 	}
 	for _, member := range m.Members {
@@ -126,7 +126,7 @@ func (l *Levels) LevelAt(epoch uint64) uint64 {
 func (l *Levels) RequestSent(g Group, body []byte, waits bool) {
 	needed := levelOf(body)
 	if waits {
-		needed = max(needed, kv.TypesLevel)
+		needed = max(needed, store.TypesLevel)
 	}
 	if level := l.directory.newest.Level; needed > level {
 		l.violate(LevelsKept, g, "a client sent a request that needs feature level %d, but no cluster map is above level %d", needed, level)
@@ -141,7 +141,7 @@ func (l *Levels) EntryCommitted(g Group, e raft.Entry, reported uint64) {
 	}
 	level := max(l.stores[g], l.first)
 	if int(g) > l.directory.newest.InitialPartitions() { // a group that was added starts with an empty store
-		level = max(l.stores[g], kv.FirstLevel)
+		level = max(l.stores[g], store.FirstLevel)
 	}
 	if raised := RaisedLevel(e); raised > 0 {
 		if raised > level {
@@ -153,15 +153,15 @@ func (l *Levels) EntryCommitted(g Group, e raft.Entry, reported uint64) {
 	if needed := levelOf(e.Data); needed > level {
 		l.violate(LevelsKept, g, "index %d contains a command that needs feature level %d, but the log is at level %d", e.Index, needed, level)
 	}
-	if max(reported, kv.FirstLevel) != level {
+	if max(reported, store.FirstLevel) != level {
 		l.violate(LevelsKept, g, "the store has feature level %d at index %d, but the log is at level %d", reported, e.Index, level)
 	}
 }
 
 // RaisedLevel returns the feature level that an entry gives its partition, or zero for any other entry.
 func RaisedLevel(e raft.Entry) uint64 {
-	for level := uint64(kv.FirstLevel); level <= kv.Level && e.Kind == raft.Command; level++ {
-		if bytes.HasPrefix(e.Data, kv.RaiseCommand(level)) {
+	for level := uint64(store.FirstLevel); level <= store.Level && e.Kind == raft.Command; level++ {
+		if bytes.HasPrefix(e.Data, store.RaiseCommand(level)) {
 			return level
 		}
 	}
@@ -193,16 +193,16 @@ func (l *Levels) mustBeOnDisks(g Group, level uint64) {
 // levelOf returns the level that an encoded command needs. It decides independently of the store which commands need
 // the level of typed keys.
 func levelOf(body []byte) uint64 {
-	c, err := kv.DecodeCommand(body)
+	c, err := store.DecodeCommand(body)
 	if err != nil {
-		return kv.FirstLevel
+		return store.FirstLevel
 	}
 	typed := len(c.Parts) > 0
 	for _, op := range c.Ops {
-		typed = typed || op.Kind > kv.Overwrite
+		typed = typed || op.Kind > store.Overwrite
 	}
 	if typed {
-		return max(c.Level(), kv.TypesLevel)
+		return max(c.Level(), store.TypesLevel)
 	}
 	return c.Level()
 }

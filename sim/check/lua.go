@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // TransferScript is the Lua script that simulated clients run. It moves an amount from a field of one hash to the same
@@ -13,7 +13,7 @@ import (
 // only returns both fields.
 //
 // Three endings load code that is charged more memory than a script may use, which costs little real time and memory.
-// "hoard" keeps the code. "litter" drops it, and so does "litter-early", which may run below [kv.CorrectionLevel].
+// "hoard" keeps the code. "litter" drops it, and so does "litter-early", which may run below [store.CorrectionLevel].
 const TransferScript = `local ending, field, amount = ARGV[1], ARGV[2], ARGV[3]
 if ending == 'read' then
   return {redis.call('HGET', KEYS[1], field), redis.call('HGET', KEYS[2], field)}
@@ -42,7 +42,7 @@ type transferCall struct {
 }
 
 // parseTransfer returns the arguments of a script. For a script that is not a transfer, only the declared keys are set.
-func parseTransfer(op *kv.Op) (t transferCall) {
+func parseTransfer(op *store.Op) (t transferCall) {
 	const undeclaredArgs = 7
 	keys, args := op.ScriptKeys(), op.ScriptArgs()
 	if len(args) == undeclaredArgs {
@@ -59,17 +59,17 @@ func parseTransfer(op *kv.Op) (t transferCall) {
 }
 
 // undoingEndings maps each ending that can undo a transfer to the result code that it causes.
-var undoingEndings = map[string]kv.Code{
-	"exhaust": kv.TooLarge, "hoard": kv.TooLarge, "litter-early": kv.TooLarge, "stray": kv.Elsewhere,
+var undoingEndings = map[string]store.Code{
+	"exhaust": store.TooLarge, "hoard": store.TooLarge, "litter-early": store.TooLarge, "stray": store.Elsewhere,
 }
 
 // undoneWith reports whether op is a transfer whose ending undoes it with that code.
-func undoneWith(op *kv.Op, code kv.Code) bool {
+func undoneWith(op *store.Op, code store.Code) bool {
 	return op.IsScript() && undoingEndings[parseTransfer(op).ending] == code
 }
 
 // applyScript returns the states in which a [TransferScript] may leave s, given its answer.
-func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states) {
+func (c *call) applyScript(s cells, op *store.Op, answer *store.Result) (after states) {
 	var told words
 	if answer != nil {
 		told = parseReply(string(answer.Value))
@@ -94,7 +94,7 @@ func (c *call) applyScript(s cells, op *kv.Op, answer *kv.Result) (after states)
 	}
 	want, complete := e.transfer(keys, element{name: field, number: t.amount})
 	if code, undoes := undoingEndings[ending]; complete && undoes {
-		if answer == nil || (answer.Code == code && c.ops[0].Kind != kv.Begin) { // inside a transaction, the script must abort the transaction instead
+		if answer == nil || (answer.Code == code && c.ops[0].Kind != store.Begin) { // inside a transaction, the script must abort the transaction instead
 			after.add(s)
 		}
 		// The script may also complete. In a round it may use any partition, a move may bring the other key into its

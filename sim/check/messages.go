@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Messages checks what subscribers receive against the logs. It reads the messages from the commands and their results,
@@ -33,9 +33,9 @@ type Messages struct {
 
 // ranDry holds the dry run of a round's step. Its messages are published if the step is committed.
 type ranDry struct {
-	id      kv.StepID
-	ops     []kv.Op
-	results []kv.Result
+	id      store.StepID
+	ops     []store.Op
+	results []store.Result
 }
 
 type published struct {
@@ -61,15 +61,15 @@ func (m *Messages) violate(rule, format string, args ...any) {
 
 // Ran records a command when it runs for the first time. A script that publishes has the publish command as its
 // arguments.
-func (m *Messages) Ran(g Group, ops []kv.Op, results []kv.Result) {
-	if slices.ContainsFunc(ops, func(op kv.Op) bool { return op.Kind == kv.Clear && !op.OnlyDB }) {
+func (m *Messages) Ran(g Group, ops []store.Op, results []store.Result) {
+	if slices.ContainsFunc(ops, func(op store.Op) bool { return op.Kind == store.Clear && !op.OnlyDB }) {
 		m.flushes++
 	}
-	if len(results) == 0 || ops[0].Kind != kv.Step {
+	if len(results) == 0 || ops[0].Kind != store.Step {
 		m.publish(g, ops, results)
 		return
 	}
-	if code := results[0].Code; code == kv.OK || code == kv.Aborted {
+	if code := results[0].Code; code == store.OK || code == store.Aborted {
 		h, _ := ops[0].StepHeader()
 		if last := m.steps[g]; h.Committed == last.id {
 			m.publish(g, last.ops, last.results)
@@ -78,15 +78,15 @@ func (m *Messages) Ran(g Group, ops []kv.Op, results []kv.Result) {
 	}
 }
 
-func (m *Messages) publish(g Group, ops []kv.Op, results []kv.Result) {
+func (m *Messages) publish(g Group, ops []store.Op, results []store.Result) {
 	for i, op := range ops {
-		if op.Kind == kv.Eval {
-			op.Kind, op.Args = kv.Do, op.ScriptArgs()
+		if op.Kind == store.Eval {
+			op.Kind, op.Args = store.Do, op.ScriptArgs()
 		}
-		if i < len(results) && results[i].Code == kv.OK {
+		if i < len(results) && results[i].Code == store.OK {
 			m.noteKeyEvents(op, results[i])
 		}
-		if op.Kind != kv.Do || len(op.Args) != 3 || i >= len(results) || results[i].Code != kv.OK {
+		if op.Kind != store.Do || len(op.Args) != 3 || i >= len(results) || results[i].Code != store.OK {
 			continue
 		}
 		if name := string(bytes.ToUpper(op.Args[0])); name == "PUBLISH" || name == "SPUBLISH" {

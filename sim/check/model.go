@@ -12,10 +12,10 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// The model defines what operations do to keys. It shares no code with package kv, so a bug goes unnoticed only if both
+// The model defines what operations do to keys. It shares no code with package store, so a bug goes unnoticed only if both
 // have it.
 var model = porcupine.Model{
 	Partition:         byDomain,
@@ -86,7 +86,7 @@ func (c *call) names(i int) bool {
 		return true
 	}
 	isKey := func(b []byte) bool { return string(b) == keyOfCell(c.keys[i]) }
-	return slices.ContainsFunc(c.ops, func(op kv.Op) bool { return op.Keyless() || isKey(op.Key) || slices.ContainsFunc(op.Args, isKey) })
+	return slices.ContainsFunc(c.ops, func(op store.Op) bool { return op.Keyless() || isKey(op.Key) || slices.ContainsFunc(op.Args, isKey) })
 }
 
 // applyFrom runs the operations atomically, starting at operation i, and adds the states that agree with their results
@@ -101,33 +101,33 @@ func (c *call) applyFrom(i int, s cells, after *states) {
 	if i == 0 && maySpan && c.refusedWhole() {
 		after.add(s)
 	}
-	if c.ops[0].Kind != kv.Begin && c.mayBeRefusal(answer) && (!c.spans || c.wroteNothing()) {
+	if c.ops[0].Kind != store.Begin && c.mayBeRefusal(answer) && (!c.spans || c.wroteNothing()) {
 		c.applyFrom(i+1, s, after)
 	}
 	switch op.Kind {
-	case kv.Begin, kv.Require:
-		if changed := c.changedWatch(s); changed == len(c.ops) && (answer == nil || answer.Code == kv.OK) {
+	case store.Begin, store.Require:
+		if changed := c.changedWatch(s); changed == len(c.ops) && (answer == nil || answer.Code == store.OK) {
 			c.applyFrom(i+1, s, after)
 		} else if answer == nil || c.mayAbort(changed) {
 			after.add(s)
 		}
-	case kv.Swap, kv.Clear:
-		if answer == nil || answer.Code == kv.OK {
+	case store.Swap, store.Clear:
+		if answer == nil || answer.Code == store.OK {
 			c.applyFrom(i+1, c.applyToDatabase(s, op), after)
 		}
-	case kv.Size:
-		if answer == nil || (answer.Code == kv.OK && answer.Number == c.size(s, op.DB)) {
+	case store.Size:
+		if answer == nil || (answer.Code == store.OK && answer.Number == c.size(s, op.DB)) {
 			c.applyFrom(i+1, s, after)
 		}
-	case kv.Scan:
+	case store.Scan:
 		if answer == nil || c.scanFits(s, op, answer) {
 			c.applyFrom(i+1, s, after)
 		}
-	case kv.Do:
+	case store.Do:
 		for _, then := range c.applyCommand(s, op, answer) {
 			c.applyFrom(i+1, then, after)
 		}
-	case kv.Eval, kv.EvalReadOnly:
+	case store.Eval, store.EvalReadOnly:
 		for _, then := range c.applyScript(s, op, answer) {
 			c.applyFrom(i+1, then, after)
 		}
@@ -159,7 +159,7 @@ func (c *call) changedWatch(s cells) int {
 			continue
 		}
 		cameAndWent := !key.present() && op.Since != 0 && (key.absentAt == 0 || key.absentAt > op.Since)
-		if op.Kind == kv.Require && (cameAndWent || !holds(key, kv.Op{If: kv.IfVersion, Version: op.Version})) {
+		if op.Kind == store.Require && (cameAndWent || !holds(key, store.Op{If: store.IfVersion, Version: op.Version})) {
 			return i
 		}
 	}
@@ -169,12 +169,12 @@ func (c *call) changedWatch(s cells) int {
 // mayAbort reports whether the results are those of a transaction that one operation aborted for a valid reason, at or
 // before the index changed. A store may abort if it is unsure whether a key has stayed absent.
 func (c *call) mayAbort(changed int) bool {
-	hasResult := func(r kv.Result) bool { return r.Code != kv.Aborted }
+	hasResult := func(r store.Result) bool { return r.Code != store.Aborted }
 	by := slices.IndexFunc(c.results, hasResult)
 	switch {
 	case by < 0 || by > changed || slices.ContainsFunc(c.results[by+1:], hasResult):
 		return false
-	case c.results[by].Code == kv.Mismatch:
+	case c.results[by].Code == store.Mismatch:
 		op := &c.ops[by]
 		mayBeUnsure := op.Version == 0 && op.Since != 0 && (!c.exact || op.DB != 0)
 		return by == changed || mayBeUnsure || c.versionMayRise(by)
@@ -183,12 +183,12 @@ func (c *call) mayAbort(changed int) bool {
 }
 
 // mayBeRefusal reports whether a result may be a refusal because of a limit that the run has. A nil result is unknown.
-func (c *call) mayBeRefusal(answer *kv.Result) bool {
-	return (c.mayRefuse && (answer == nil || answer.Code == kv.OutOfMemory)) || (c.mayBeFull && (answer == nil || answer.Code == kv.DiskFull))
+func (c *call) mayBeRefusal(answer *store.Result) bool {
+	return (c.mayRefuse && (answer == nil || answer.Code == store.OutOfMemory)) || (c.mayBeFull && (answer == nil || answer.Code == store.DiskFull))
 }
 
 // result returns the result of operation i, or nil if the call was not answered.
-func (c *call) result(i int) *kv.Result {
+func (c *call) result(i int) *store.Result {
 	if !c.answered() {
 		return nil
 	}
@@ -206,7 +206,7 @@ func (c *call) cellOf(key string) int {
 
 // applyOp reports whether the result of op is correct for the key's state before, and returns the state afterwards. A
 // nil result is always accepted.
-func applyOp(before cell, op *kv.Op, answer *kv.Result, during span) (bool, cell) {
+func applyOp(before cell, op *store.Op, answer *store.Result, during span) (bool, cell) {
 	after, want := expect(before, *op, during)
 	if answer == nil {
 		return true, after
@@ -221,17 +221,17 @@ func applyOp(before cell, op *kv.Op, answer *kv.Result, during span) (bool, cell
 }
 
 // expectedVersion returns the version that the result of op must have, or zero if any version is acceptable.
-func expectedVersion(before cell, op *kv.Op, during span) uint64 {
+func expectedVersion(before cell, op *store.Op, during span) uint64 {
 	_, want := expect(before, *op, during)
 	return want.Version
 }
 
 // sameAnswer compares the result fields that the operation defines, except for versions.
-func sameAnswer(op kv.Op, want, got kv.Result) bool {
+func sameAnswer(op store.Op, want, got store.Result) bool {
 	if want.Code != got.Code || want.Number != got.Number {
 		return false
 	}
-	if op.Kind == kv.Get || op.Kind == kv.Range || op.ReturnOld {
+	if op.Kind == store.Get || op.Kind == store.Range || op.ReturnOld {
 		return bytes.Equal(want.Value, got.Value) && (want.Value == nil) == (got.Value == nil)
 	}
 	return true
@@ -239,55 +239,55 @@ func sameAnswer(op kv.Op, want, got kv.Result) bool {
 
 // expect returns the state after op and the expected result. After a write, neither has a version, because only the
 // real result reveals it.
-func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
-	r := kv.Result{Code: kv.OK, Version: c.version}
-	anyType := op.Kind == kv.Exists || op.Kind == kv.Put || op.Kind == kv.PutExpiring || op.Kind == kv.Delete
-	if !c.fits(stringKey) && (!anyType || op.ReturnOld || op.If == kv.IfValue) {
-		r.Code = kv.WrongType
+func expect(c cell, op store.Op, during span) (cell, store.Result) {
+	r := store.Result{Code: store.OK, Version: c.version}
+	anyType := op.Kind == store.Exists || op.Kind == store.Put || op.Kind == store.PutExpiring || op.Kind == store.Delete
+	if !c.fits(stringKey) && (!anyType || op.ReturnOld || op.If == store.IfValue) {
+		r.Code = store.WrongType
 		return c, r
 	}
 	if op.ReturnOld && c.present() {
 		r.Value = []byte(c.value)
 	}
 	switch op.Kind {
-	case kv.Get:
+	case store.Get:
 		return c, read(c)
-	case kv.Range:
+	case store.Range:
 		return c, readRange(c, op)
-	case kv.Exists:
+	case store.Exists:
 		r.Number = number(c.present())
 		return c, r
-	case kv.Length:
+	case store.Length:
 		r.Number = int64(len(c.value))
 		return c, r
 	}
 	if !holds(c, op) {
-		r.Code = kv.Mismatch
+		r.Code = store.Mismatch
 		return c, r
 	}
 	after := cell{kind: stringKey, expiry: c.expiry}
 	switch op.Kind {
-	case kv.Put:
+	case store.Put:
 		after.value = string(op.Value)
 		if !op.KeepTTL {
 			after.expiry = span{}
 		}
-	case kv.PutExpiring:
+	case store.PutExpiring:
 		after.value, after.expiry = string(op.Value), during.after(op.TTL)
-	case kv.Delete:
+	case store.Delete:
 		r.Number, after = number(c.present()), cell{absentAt: c.absentAt}
-	case kv.Append:
+	case store.Append:
 		after.value = c.value + string(op.Value)
 		r.Number = int64(len(after.value))
-	case kv.Overwrite:
-		if op.Offset > kv.MaxLongBytes {
-			r.Code = kv.TooLarge
+	case store.Overwrite:
+		if op.Offset > store.MaxLongBytes {
+			r.Code = store.TooLarge
 			return c, r
 		}
 		after.value = overwrite(c.value, int(op.Offset), string(op.Value))
 		r.Number = int64(len(after.value))
-	case kv.Add:
-		if r.Number, r.Code = add(c, op.Delta); r.Code != kv.OK {
+	case store.Add:
+		if r.Number, r.Code = add(c, op.Delta); r.Code != store.OK {
 			return c, r
 		}
 		after.value = strconv.FormatInt(r.Number, 10)
@@ -299,32 +299,32 @@ func expect(c cell, op kv.Op, during span) (cell, kv.Result) {
 }
 
 // holds reports whether the condition of a write is met.
-func holds(c cell, op kv.Op) bool {
+func holds(c cell, op store.Op) bool {
 	switch op.If {
-	case kv.IfAbsent:
+	case store.IfAbsent:
 		return !c.present()
-	case kv.IfPresent:
+	case store.IfPresent:
 		return c.present()
-	case kv.IfValue:
+	case store.IfValue:
 		return c.present() && c.value == string(op.Expected)
-	case kv.IfVersion:
+	case store.IfVersion:
 		// A version that no result has revealed is zero here, and no client can use it in a condition.
 		return c.present() == (op.Version != 0) && c.version == op.Version
-	case kv.Always:
+	case store.Always:
 		return true
 	}
 	panic(fmt.Sprintf("the model does not support condition %v", op.If))
 }
 
-func read(c cell) kv.Result {
+func read(c cell) store.Result {
 	if !c.present() {
-		return kv.Result{Code: kv.Absent}
+		return store.Result{Code: store.Absent}
 	}
-	return kv.Result{Code: kv.OK, Value: []byte(c.value), Version: c.version}
+	return store.Result{Code: store.OK, Value: []byte(c.value), Version: c.version}
 }
 
 // readRange returns the byte range that an operation requests. It selects the bytes one at a time.
-func readRange(c cell, op kv.Op) kv.Result {
+func readRange(c cell, op store.Op) store.Result {
 	r := read(c)
 	if !c.present() {
 		return r
@@ -354,18 +354,18 @@ func overwrite(old string, at int, part string) string {
 	return old[:at] + part + old[min(at+len(part), len(old)):]
 }
 
-func add(c cell, delta int64) (int64, kv.Code) {
+func add(c cell, delta int64) (int64, store.Code) {
 	old := int64(0)
 	if c.present() {
 		var err error
 		if old, err = strconv.ParseInt(c.value, 10, 64); err != nil {
-			return 0, kv.NotANumber
+			return 0, store.NotANumber
 		}
 	}
 	if (delta > 0 && old > math.MaxInt64-delta) || (delta < 0 && old < math.MinInt64-delta) {
-		return 0, kv.Overflow
+		return 0, store.Overflow
 	}
-	return old + delta, kv.OK
+	return old + delta, store.OK
 }
 
 func number(b bool) int64 {
@@ -377,7 +377,7 @@ func number(b bool) int64 {
 
 // scanFits reports whether a scan within a domain returned all matching keys from its start up to its continuation key,
 // or up to its end. A scan may stop early.
-func (c *call) scanFits(s cells, op *kv.Op, answer *kv.Result) bool {
+func (c *call) scanFits(s cells, op *store.Op, answer *store.Result) bool {
 	end := string(op.End)
 	if answer.Next != nil {
 		next := string(answer.Next)
@@ -395,7 +395,7 @@ func (c *call) scanFits(s cells, op *kv.Op, answer *kv.Result) bool {
 	if !op.WithValues {
 		values = nil
 	}
-	return answer.Code == kv.OK && (op.Limit == 0 || len(keys) <= op.Limit) &&
+	return answer.Code == store.OK && (op.Limit == 0 || len(keys) <= op.Limit) &&
 		slices.EqualFunc(keys, answer.Keys, slices.Equal) && slices.EqualFunc(values, answer.Values, slices.Equal)
 }
 
@@ -427,7 +427,7 @@ func Domain(key []byte) string {
 // domainOf is the domain of an operation in Porcupine's form.
 func domainOf(o porcupine.Operation) string { return domainOfOp(&o.Input.(*call).ops[0]) }
 
-func domainOfOp(op *kv.Op) string {
+func domainOfOp(op *store.Op) string {
 	if op.IsScript() && len(op.ScriptKeys()) == 0 {
 		if keys := usedKeys(*op); len(keys) > 0 {
 			return Domain([]byte(keys[0]))
@@ -474,7 +474,7 @@ func listKeys(history []porcupine.Operation) {
 }
 
 // writes reports whether the call may change something.
-func (c *call) writes() bool { return slices.ContainsFunc(c.ops, kv.Op.IsWrite) }
+func (c *call) writes() bool { return slices.ContainsFunc(c.ops, store.Op.IsWrite) }
 
 func describe(c *call) string {
 	if !c.answered() {

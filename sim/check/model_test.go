@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -12,22 +12,22 @@ import (
 type batch struct {
 	client   int
 	from, to time.Duration // to is zero if no answer came
-	ops      []kv.Op
-	results  []kv.Result // nil if the call definitely failed
+	ops      []store.Op
+	results  []store.Result // nil if the call definitely failed
 }
 
-func putAt(key, value string) kv.Op {
-	return kv.Op{Kind: kv.Put, Key: []byte(key), Value: []byte(value)}
+func putAt(key, value string) store.Op {
+	return store.Op{Kind: store.Put, Key: []byte(key), Value: []byte(value)}
 }
 
-func getAt(key string) kv.Op { return kv.Op{Kind: kv.Get, Key: []byte(key)} }
+func getAt(key string) store.Op { return store.Op{Kind: store.Get, Key: []byte(key)} }
 
 // scan asks for all keys with the tag t.
-var scan = kv.Op{Kind: kv.Scan, Key: []byte("{t}"), End: []byte("{t}~"), WithValues: true}
+var scan = store.Op{Kind: store.Scan, Key: []byte("{t}"), End: []byte("{t}~"), WithValues: true}
 
 // page returns the result of a scan. The argument found alternates between keys and values.
-func page(next string, found ...string) kv.Result {
-	r := kv.Result{Code: kv.OK}
+func page(next string, found ...string) store.Result {
+	r := store.Result{Code: store.OK}
 	for i := 0; i < len(found); i += 2 {
 		r.Keys, r.Values = append(r.Keys, []byte(found[i])), append(r.Values, []byte(found[i+1]))
 	}
@@ -39,17 +39,17 @@ func page(next string, found ...string) kv.Result {
 
 // both puts two keys at once.
 func both(client int, from, to time.Duration, value string) batch {
-	return batch{client, from, to, []kv.Op{putAt("{t}a", value), putAt("{t}b", value)}, []kv.Result{done, done}}
+	return batch{client, from, to, []store.Op{putAt("{t}a", value), putAt("{t}b", value)}, []store.Result{done, done}}
 }
 
 // reads reads two keys at once.
-func reads(client int, from, to time.Duration, a, b kv.Result) batch {
-	return batch{client, from, to, []kv.Op{getAt("{t}a"), getAt("{t}b")}, []kv.Result{a, b}}
+func reads(client int, from, to time.Duration, a, b store.Result) batch {
+	return batch{client, from, to, []store.Op{getAt("{t}a"), getAt("{t}b")}, []store.Result{a, b}}
 }
 
 // scans scans all keys.
-func scans(client int, from, to time.Duration, found kv.Result) batch {
-	return batch{client, from, to, []kv.Op{scan}, []kv.Result{found}}
+func scans(client int, from, to time.Duration, found store.Result) batch {
+	return batch{client, from, to, []store.Op{scan}, []store.Result{found}}
 }
 
 func TestLinearizabilityOfSeveralKeys(t *testing.T) {
@@ -57,7 +57,7 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 	limited.Limit = 1
 	matching := scan
 	matching.Match = []byte("*b")
-	version := kv.Op{Kind: kv.Put, Key: []byte("{t}a"), Value: []byte("z"), If: kv.IfVersion, Version: 7}
+	version := store.Op{Kind: store.Put, Key: []byte("{t}a"), Value: []byte("z"), If: store.IfVersion, Version: 7}
 	cases := []struct {
 		claim string
 		lines []batch
@@ -73,13 +73,13 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 		}, check.Violated},
 		{"two reads may see one half each of what is under way", []batch{
 			both(0, 1, 6, "x"),
-			{1, 2, 3, []kv.Op{getAt("{t}b")}, []kv.Result{absent}},
-			{1, 4, 5, []kv.Op{getAt("{t}a")}, []kv.Result{saw("x")}},
+			{1, 2, 3, []store.Op{getAt("{t}b")}, []store.Result{absent}},
+			{1, 4, 5, []store.Op{getAt("{t}a")}, []store.Result{saw("x")}},
 		}, check.Pass},
 		{"one half of a lost command may not surface alone", []batch{
 			both(0, 1, 0, "x"),
-			{1, 3, 4, []kv.Op{getAt("{t}a")}, []kv.Result{saw("x")}},
-			{1, 5, 6, []kv.Op{getAt("{t}b")}, []kv.Result{absent}},
+			{1, 3, 4, []store.Op{getAt("{t}a")}, []store.Result{saw("x")}},
+			{1, 5, 6, []store.Op{getAt("{t}b")}, []store.Result{absent}},
 		}, check.Violated},
 		{"all of a lost command may surface late", []batch{
 			both(0, 1, 0, "x"),
@@ -87,14 +87,14 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 			reads(1, 5, 6, saw("x"), saw("x")),
 		}, check.Pass},
 		{"operations of a command see those before them", []batch{
-			{0, 1, 2, []kv.Op{putAt("{t}a", "x"), getAt("{t}a"), putAt("{t}a", "y")}, []kv.Result{done, saw("x"), done}},
-			{1, 3, 4, []kv.Op{getAt("{t}a")}, []kv.Result{saw("y")}},
+			{0, 1, 2, []store.Op{putAt("{t}a", "x"), getAt("{t}a"), putAt("{t}a", "y")}, []store.Result{done, saw("x"), done}},
+			{1, 3, 4, []store.Op{getAt("{t}a")}, []store.Result{saw("y")}},
 		}, check.Pass},
 		{"operations of a command do not see those after them", []batch{
-			{0, 1, 2, []kv.Op{getAt("{t}a"), putAt("{t}a", "x")}, []kv.Result{saw("x"), done}},
+			{0, 1, 2, []store.Op{getAt("{t}a"), putAt("{t}a", "x")}, []store.Result{saw("x"), done}},
 		}, check.Violated},
 		{"there is an answer to each operation", []batch{
-			{0, 1, 2, []kv.Op{getAt("{t}a"), getAt("{t}b")}, []kv.Result{absent}},
+			{0, 1, 2, []store.Op{getAt("{t}a"), getAt("{t}b")}, []store.Result{absent}},
 		}, check.Violated},
 		{"a scan finds what is there", []batch{
 			both(0, 1, 2, "x"),
@@ -110,7 +110,7 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 		}, check.Violated},
 		{"a scan may not find what is gone", []batch{
 			both(0, 1, 2, "x"),
-			{0, 3, 4, []kv.Op{{Kind: kv.Delete, Key: []byte("{t}b")}}, []kv.Result{{Code: kv.OK, Number: 1}}},
+			{0, 3, 4, []store.Op{{Kind: store.Delete, Key: []byte("{t}b")}}, []store.Result{{Code: store.OK, Number: 1}}},
 			scans(1, 5, 6, page("", "{t}a", "x", "{t}b", "x")),
 		}, check.Violated},
 		{"a scan finds the values of one moment", []batch{
@@ -120,15 +120,15 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 		}, check.Violated},
 		{"a scan may end early if it says where to go on", []batch{
 			both(0, 1, 2, "x"),
-			{1, 3, 4, []kv.Op{limited}, []kv.Result{page("{t}b", "{t}a", "x")}},
+			{1, 3, 4, []store.Op{limited}, []store.Result{page("{t}b", "{t}a", "x")}},
 		}, check.Pass},
 		{"a scan tells no more than it was asked for", []batch{
 			both(0, 1, 2, "x"),
-			{1, 3, 4, []kv.Op{limited}, []kv.Result{page("", "{t}a", "x", "{t}b", "x")}},
+			{1, 3, 4, []store.Op{limited}, []store.Result{page("", "{t}a", "x", "{t}b", "x")}},
 		}, check.Violated},
 		{"a scan does not go on behind a key that it left out", []batch{
 			both(0, 1, 2, "x"),
-			{0, 3, 4, []kv.Op{putAt("{t}c", "y")}, []kv.Result{done}},
+			{0, 3, 4, []store.Op{putAt("{t}c", "y")}, []store.Result{done}},
 			scans(1, 5, 6, page("{t}c", "{t}a", "x")),
 		}, check.Violated},
 		{"a scan gets on", []batch{
@@ -137,21 +137,21 @@ func TestLinearizabilityOfSeveralKeys(t *testing.T) {
 		}, check.Violated},
 		{"a scan finds what matches", []batch{
 			both(0, 1, 2, "x"),
-			{1, 3, 4, []kv.Op{matching}, []kv.Result{page("", "{t}b", "x")}},
+			{1, 3, 4, []store.Op{matching}, []store.Result{page("", "{t}b", "x")}},
 		}, check.Pass},
 		{"a scan finds nothing that does not match", []batch{
 			both(0, 1, 2, "x"),
-			{1, 3, 4, []kv.Op{matching}, []kv.Result{page("", "{t}a", "x", "{t}b", "x")}},
+			{1, 3, 4, []store.Op{matching}, []store.Result{page("", "{t}a", "x", "{t}b", "x")}},
 		}, check.Violated},
 		{"a write may depend on a version", []batch{
-			{0, 1, 2, []kv.Op{putAt("{t}a", "x")}, []kv.Result{{Code: kv.OK, Version: 7}}},
-			{0, 3, 4, []kv.Op{version}, []kv.Result{{Code: kv.OK, Version: 8}}},
-			reads(1, 5, 6, kv.Result{Code: kv.OK, Value: []byte("z"), Version: 8}, absent),
+			{0, 1, 2, []store.Op{putAt("{t}a", "x")}, []store.Result{{Code: store.OK, Version: 7}}},
+			{0, 3, 4, []store.Op{version}, []store.Result{{Code: store.OK, Version: 8}}},
+			reads(1, 5, 6, store.Result{Code: store.OK, Value: []byte("z"), Version: 8}, absent),
 		}, check.Pass},
 		{"a write may not depend on a version that is over", []batch{
-			{0, 1, 2, []kv.Op{putAt("{t}a", "x")}, []kv.Result{{Code: kv.OK, Version: 7}}},
-			{0, 3, 4, []kv.Op{putAt("{t}a", "y")}, []kv.Result{{Code: kv.OK, Version: 8}}},
-			{0, 5, 6, []kv.Op{version}, []kv.Result{{Code: kv.OK, Version: 9}}},
+			{0, 1, 2, []store.Op{putAt("{t}a", "x")}, []store.Result{{Code: store.OK, Version: 7}}},
+			{0, 3, 4, []store.Op{putAt("{t}a", "y")}, []store.Result{{Code: store.OK, Version: 8}}},
+			{0, 5, 6, []store.Op{version}, []store.Result{{Code: store.OK, Version: 9}}},
 		}, check.Violated},
 	}
 	for _, c := range cases {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -24,10 +24,10 @@ func (h *History) markKeptVersions() {
 	witnesses := map[string][]*call{} // the calls that have returned the version of each cell
 	for _, c := range h.calls {
 		for i, op := range c.ops {
-			if op.Kind == kv.Swap && !c.failed {
+			if op.Kind == store.Swap && !c.failed {
 				swapped[op.DB], swapped[op.OtherDB] = cmp.Or(swapped[op.DB], c.called), cmp.Or(swapped[op.OtherDB], c.called)
 			}
-			if op.DB != 0 && i < len(c.results) && c.results[i].Version != 0 && (op.Kind == kv.Get || op.Kind == kv.Exists) {
+			if op.DB != 0 && i < len(c.results) && c.results[i].Version != 0 && (op.Kind == store.Get || op.Kind == store.Exists) {
 				name := cellName(op.DB, string(op.Key))
 				witnesses[name] = append(witnesses[name], c)
 			}
@@ -70,7 +70,7 @@ func (c *call) versionMayRise(i int) bool {
 // raised. [History] learns that version from the read that watched the key, but the timelines of [Sequential] hold only writes.
 func (c *call) confirmsRisenVersion(i int, key cell) bool {
 	op, answer := &c.ops[i], c.result(i)
-	isConfirmed := op.Kind == kv.Require && answer != nil && answer.Code == kv.OK && answer.Version == op.Version
+	isConfirmed := op.Kind == store.Require && answer != nil && answer.Code == store.OK && answer.Version == op.Version
 	hasRisen := key.present() && key.version != 0 && op.Version > key.version
 	return isConfirmed && hasRisen && c.keptVersions == nil && c.versionMayRise(i)
 }

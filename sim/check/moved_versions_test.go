@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -38,20 +38,20 @@ func TestWatchFailsOnlyAfterSwapAndMove(t *testing.T) {
 		for step := range strings.FieldsSeq(c.steps) {
 			switch step {
 			case "swap":
-				p.Invoke(0, kv.Op{Kind: kv.Swap, Key: key, DB: db, OtherDB: check.Databases[2]})
+				p.Invoke(0, store.Op{Kind: store.Swap, Key: key, DB: db, OtherDB: check.Databases[2]})
 				p.Answer(0, done)
 			case "put":
-				p.Invoke(0, kv.Op{Kind: kv.Put, Key: key, DB: db, Value: []byte("v")})
-				p.Answer(0, kv.Result{Code: kv.OK, Version: 7})
+				p.Invoke(0, store.Op{Kind: store.Put, Key: key, DB: db, Value: []byte("v")})
+				p.Answer(0, store.Result{Code: store.OK, Version: 7})
 			case "watch":
-				p.Invoke(0, kv.Op{Kind: kv.Get, Key: key, DB: db})
-				p.Answer(0, kv.Result{Code: kv.OK, Version: 7, Value: []byte("v")})
+				p.Invoke(0, store.Op{Kind: store.Get, Key: key, DB: db})
+				p.Answer(0, store.Result{Code: store.OK, Version: 7, Value: []byte("v")})
 			case "move":
 				h.Moved(split)
 			}
 		}
-		p.Invoke(0, kv.Op{Kind: kv.Begin, Key: key}, kv.Op{Kind: kv.Require, Key: key, DB: db, Version: 7})
-		p.Answer(0, kv.Result{Code: kv.Aborted}, kv.Result{Code: kv.Mismatch})
+		p.Invoke(0, store.Op{Kind: store.Begin, Key: key}, store.Op{Kind: store.Require, Key: key, DB: db, Version: 7})
+		p.Answer(0, store.Result{Code: store.Aborted}, store.Result{Code: store.Mismatch})
 		if got := h.Check(time.Minute).Verdict; got != c.want {
 			t.Errorf("%s, with a key of partition %d: got %v, want %v", c.steps, c.partition, got, c.want)
 		}
@@ -75,11 +75,11 @@ func TestSessionMayRequireAVersionThatAMoveHasRaised(t *testing.T) {
 	} {
 		s, key := newSequentialTest(), []byte("x")
 		s.KeysMove = c.keysMove
-		put := []kv.Op{{Kind: kv.Put, Key: key, DB: c.db, Value: []byte("v")}}
+		put := []store.Op{{Kind: store.Put, Key: key, DB: c.db, Value: []byte("v")}}
 		s.Track(put)
-		s.EntryApplied('x', raft.Entry{Stamp: written}, put, []kv.Result{{Code: kv.OK, Version: written}})
-		read := s.session().Begin('x', []kv.Op{{Kind: kv.Begin, Key: key}, {Kind: kv.Require, Key: key, DB: c.db, Version: c.required}})
-		read.Read([]kv.Result{done, {Code: kv.OK, Version: c.required}}, 0)
+		s.EntryApplied('x', raft.Entry{Stamp: written}, put, []store.Result{{Code: store.OK, Version: written}})
+		read := s.session().Begin('x', []store.Op{{Kind: store.Begin, Key: key}, {Kind: store.Require, Key: key, DB: c.db, Version: c.required}})
+		read.Read([]store.Result{done, {Code: store.OK, Version: c.required}}, 0)
 		s.Finish()
 		if passes := len(s.found) == 0; passes != c.passes {
 			t.Errorf("%s: the violations are %v", c.name, s.found)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // WatchedPrefix is the prefix of the keys whose keyspace notifications are checked. Their events are derived from the
@@ -15,8 +15,8 @@ const WatchedPrefix = "watched-"
 
 // noteKeyEvents records the events of an operation that has taken effect. For a script, the operation is the command
 // that the script calls.
-func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
-	if op.Kind == kv.Clear && (!op.OnlyDB || op.DB == 0) {
+func (m *Messages) noteKeyEvents(op store.Op, result store.Result) {
+	if op.Kind == store.Clear && (!op.OnlyDB || op.DB == 0) {
 		m.noteFlush()
 		return
 	}
@@ -26,15 +26,15 @@ func (m *Messages) noteKeyEvents(op kv.Op, result kv.Result) {
 	}
 	var events []string
 	switch {
-	case op.Kind == kv.Put:
+	case op.Kind == store.Put:
 		events = []string{"set"}
-	case op.Kind == kv.PutExpiring:
+	case op.Kind == store.PutExpiring:
 		events = []string{"set", "expire", "expired"}
-	case op.Kind == kv.Append, op.Kind == kv.Do && string(op.Args[0]) == "APPEND":
+	case op.Kind == store.Append, op.Kind == store.Do && string(op.Args[0]) == "APPEND":
 		events = []string{"append"}
-	case op.Kind == kv.Overwrite:
+	case op.Kind == store.Overwrite:
 		events = []string{"setrange"}
-	case op.Kind == kv.Delete && result.Number == 1:
+	case op.Kind == store.Delete && result.Number == 1:
 		events = []string{"del"}
 	}
 	m.keyEvents[key] = append(m.keyEvents[key], events...)

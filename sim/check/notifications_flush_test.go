@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -24,15 +24,15 @@ func TestFlushExcusesOnlyItsOwnKeys(t *testing.T) {
 		for step := range strings.FieldsSeq(steps) {
 			switch step {
 			case "put":
-				m.Ran(1, []kv.Op{{Kind: kv.PutExpiring, Key: []byte(key), TTL: 1}}, []kv.Result{done})
+				m.Ran(1, []store.Op{{Kind: store.PutExpiring, Key: []byte(key), TTL: 1}}, []store.Result{done})
 				for _, w := range []*check.KeyWatcher{watcher, other} {
 					w.Received(key, "set")
 					w.Received(key, "expire")
 				}
 			case "flush":
-				m.Ran(1, []kv.Op{{Kind: kv.Clear}}, []kv.Result{done})
+				m.Ran(1, []store.Op{{Kind: store.Clear}}, []store.Result{done})
 			case "failed-flush":
-				m.Ran(1, []kv.Op{{Kind: kv.Clear}}, []kv.Result{{Code: kv.Aborted}})
+				m.Ran(1, []store.Op{{Kind: store.Clear}}, []store.Result{{Code: store.Aborted}})
 			case "seen-expired":
 				other.Received(key, "expired")
 			}

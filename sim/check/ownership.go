@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -17,14 +17,14 @@ import (
 
 // A keyMove is the move of one range of keys.
 type keyMove struct {
-	keys   kv.KeyRange
+	keys   store.KeyRange
 	layout ring.Layout // after the move
 }
 
 // moveIn returns the move that a step makes if it is committed, or zero.
-func moveIn(ops []kv.Op) keyMove {
+func moveIn(ops []store.Op) keyMove {
 	for i := range ops {
-		if ops[i].Kind == kv.SetLayout {
+		if ops[i].Kind == store.SetLayout {
 			return keyMove{ops[i].KeyRange(), ops[i].Layout()}
 		}
 	}
@@ -32,9 +32,9 @@ func moveIn(ops []kv.Op) keyMove {
 }
 
 // rangeLockedBy returns the range of keys that a step locks, or nil. Of several ranges, that is the last.
-func rangeLockedBy(ops []kv.Op) *kv.KeyRange {
+func rangeLockedBy(ops []store.Op) *store.KeyRange {
 	for i := range slices.Backward(ops) {
-		if ops[i].Kind == kv.ExportRange {
+		if ops[i].Kind == store.ExportRange {
 			return new(ops[i].KeyRange())
 		}
 	}
@@ -44,10 +44,10 @@ func rangeLockedBy(ops []kv.Op) *kv.KeyRange {
 // A holding is what a partition knows about its keys.
 type holding struct {
 	layout      ring.Layout // the layout after the last move that it has run
-	lockedRange *kv.KeyRange
+	lockedRange *store.KeyRange
 	lockedKeys  storedKeys // the keys of that range when it was locked
 	due         storedKeys // the keys that it must hold in the range after a committed move
-	swapped     [kv.Databases]bool
+	swapped     [store.Databases]bool
 }
 
 type storedKeys map[location]storedKey
@@ -70,7 +70,7 @@ type storedPart struct {
 func (r *Rounds) Layout() ring.Layout { return r.layout }
 
 // keysIn returns the keys of a range that have not expired.
-func (r *replay) keysIn(keys kv.KeyRange) storedKeys {
+func (r *replay) keysIn(keys store.KeyRange) storedKeys {
 	found := storedKeys{}
 	for item := range r.items() {
 		if keys.Holds([]byte(item.Key)) {
@@ -78,13 +78,13 @@ func (r *replay) keysIn(keys kv.KeyRange) storedKeys {
 		}
 	}
 	for l, k := range found { // any order: the iterations are independent
-		k.version = r.try(kv.StepHeader{}, []kv.Op{{Kind: kv.Exists, DB: l.db, Key: []byte(l.key)}})[1].Version
+		k.version = r.try(store.StepHeader{}, []store.Op{{Kind: store.Exists, DB: l.db, Key: []byte(l.key)}})[1].Version
 		found[l] = k
 	}
 	return found
 }
 
-func storedKeyOf(item *kv.Item) storedKey {
+func storedKeyOf(item *store.Item) storedKey {
 	k := storedKey{deadline: item.ExpiresAt}
 	if item.Collection == nil {
 		k.parts = []storedPart{{value: string(slices.Concat(item.Chunks...))}}
@@ -121,19 +121,19 @@ func (s storedKeys) sorted() []location {
 }
 
 // noteSwaps records the databases whose keys may get a higher version when they arrive.
-func (h *holding) noteSwaps(ops []kv.Op) {
+func (h *holding) noteSwaps(ops []store.Op) {
 	for i := range ops {
-		if op := &ops[i]; op.Kind == kv.Swap && max(op.DB, op.OtherDB) < kv.Databases {
+		if op := &ops[i]; op.Kind == store.Swap && max(op.DB, op.OtherDB) < store.Databases {
 			h.swapped[op.DB], h.swapped[op.OtherDB] = true, true
 		}
 	}
 }
 
 // foreignKey returns a key that an operation has used although a layout gives it to another partition, or nil.
-func (p *participant) foreignKey(layout ring.Layout, ops []kv.Op, results []kv.Result) []byte {
+func (p *participant) foreignKey(layout ring.Layout, ops []store.Op, results []store.Result) []byte {
 	for i := range min(len(ops), len(results)) {
 		kind := ops[i].Kind
-		if results[i].Code != kv.OK || kind == kv.Begin || kind == kv.OrderMessages || kind == kv.ReserveTime {
+		if results[i].Code != store.OK || kind == store.Begin || kind == store.OrderMessages || kind == store.ReserveTime {
 			continue
 		}
 		for key := range ops[i].Keys() {
@@ -146,7 +146,7 @@ func (p *participant) foreignKey(layout ring.Layout, ops []kv.Op, results []kv.R
 }
 
 // mustOwn checks that a command that has run outside a round used only keys of its partition.
-func (r *Rounds) mustOwn(p *participant, e raft.Entry, ops []kv.Op, results []kv.Result) {
+func (r *Rounds) mustOwn(p *participant, e raft.Entry, ops []store.Op, results []store.Result) {
 	if key := p.foreignKey(p.layout, ops, results); key != nil && r.layout.Number > 0 {
 		r.violate(OneOwner, p, e, "ran a command on a key that the partition does not own\nkey %q under %v", key, p.layout)
 	}

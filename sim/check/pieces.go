@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // An upload holds the observed pieces of one large command.
@@ -14,8 +14,8 @@ type upload struct {
 }
 
 // pieceSent records a command if it is a piece of an upload, and reports whether it is.
-func (c *Contract) pieceSent(id commandID, ops []kv.Op) bool {
-	if len(ops) != 1 || ops[0].Kind != kv.Piece {
+func (c *Contract) pieceSent(id commandID, ops []store.Op) bool {
+	if len(ops) != 1 || ops[0].Kind != store.Piece {
 		return false
 	}
 	if c.uploads[id.session] == nil {
@@ -27,16 +27,16 @@ func (c *Contract) pieceSent(id commandID, ops []kv.Op) bool {
 
 // joined returns the operations that a command stands for. For the command that completes an upload, they are decoded
 // from the pieces.
-func (c *Contract) joined(id commandID, ops []kv.Op) []kv.Op {
+func (c *Contract) joined(id commandID, ops []store.Op) []store.Op {
 	u := c.uploads[id.session]
-	if u == nil || len(ops) != 1 || ops[0].Kind != kv.Join {
+	if u == nil || len(ops) != 1 || ops[0].Kind != store.Join {
 		return ops
 	}
 	var encoded []byte
 	for serial := uint64(1); serial < id.serial; serial++ {
 		encoded = append(encoded, u.pieces[serial]...)
 	}
-	whole, err := kv.DecodeCommand(encoded)
+	whole, err := store.DecodeCommand(encoded)
 	if err != nil || u.refused {
 		c.violate(ExactlyOnce, id.group, "command %v was assembled from pieces that were not all sent and accepted", id)
 	}
@@ -44,17 +44,17 @@ func (c *Contract) joined(id commandID, ops []kv.Op) []kv.Op {
 }
 
 // pieceAnswered records the first reply to a command, if the command is a piece.
-func (c *Contract) pieceAnswered(id commandID, results []kv.Result) {
-	if u := c.uploads[id.session]; u != nil && u.pieces[id.serial] != nil && results[0].Code != kv.OK {
+func (c *Contract) pieceAnswered(id commandID, results []store.Result) {
+	if u := c.uploads[id.session]; u != nil && u.pieces[id.serial] != nil && results[0].Code != store.OK {
 		u.refused = true
 	}
 }
 
 // reducedTo reports whether ops equal the operations of o, except that some are withheld. A client sends such a command
 // after a piece was refused.
-func (o *Operation) reducedTo(ops []kv.Op, hashes []uint64) bool {
+func (o *Operation) reducedTo(ops []store.Op, hashes []uint64) bool {
 	for i := range min(len(ops), len(o.ops)) {
-		if hashes[i] != o.hashes[i] && !(withheld(ops[i]) && kv.Command{Ops: o.ops[i : i+1]}.Grows()) {
+		if hashes[i] != o.hashes[i] && !(withheld(ops[i]) && store.Command{Ops: o.ops[i : i+1]}.Grows()) {
 			return false
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -31,7 +31,7 @@ type participant struct {
 	group Group
 	replay
 	holding
-	fence    kv.StepID
+	fence    store.StepID
 	locks    map[string]bool
 	locksAll bool
 	pending  *pendingStep // may be nil
@@ -43,7 +43,7 @@ type participant struct {
 
 // A pendingStep is a step that has had its dry run, and that no later step has followed yet.
 type pendingStep struct {
-	id        kv.StepID
+	id        store.StepID
 	stamp     raft.Stamp
 	decidedAt raft.Stamp // zero until the step is committed
 	keys      []location
@@ -107,7 +107,7 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	p := r.participants[g-1]
 	ops, results := r.firstRun(p, e, reply)
 	p.noteSwaps(ops)
-	if len(ops) > 0 && ops[0].Kind == kv.Step {
+	if len(ops) > 0 && ops[0].Kind == store.Step {
 		r.stepped(p, e, ops, results)
 		return
 	}
@@ -115,11 +115,11 @@ func (r *Rounds) EntryCommitted(g Group, e raft.Entry, reply []byte) {
 	r.mustOwn(p, e, ops, results)
 	switch {
 	case len(ops) == 0:
-	case ops[0].Kind == kv.OpenEpoch:
+	case ops[0].Kind == store.OpenEpoch:
 		r.opened(p, e, ops[0].Term(), results[0])
-	case ops[0].Kind == kv.Decide:
+	case ops[0].Kind == store.Decide:
 		d, _ := ops[0].Decision()
-		if results[0].Code == kv.OK {
+		if results[0].Code == store.OK {
 			r.decided(p, e, d)
 		}
 	case len(ops) == 1 && withheld(ops[0]) && !ops[0].IsScript(): // the marker of a refusal has no key and no effect
@@ -136,7 +136,7 @@ func (r *Rounds) CoordinatorAnswered(n Node, body []byte, stamp raft.Stamp) {
 		return
 	}
 	// The reply to a piece has one result and no stamp.
-	if reply, err := kv.DecodeReply(body); err == nil && (stamp != 0 || len(reply.Results) > 1) {
+	if reply, err := store.DecodeReply(body); err == nil && (stamp != 0 || len(reply.Results) > 1) {
 		r.contract.report(Violation{
 			Check: ResultsDecided, At: r.contract.now(), About: About{Node: n},
 			Text: fmt.Sprintf("the coordinator on node %d returned results at timestamp %d, which is not the timestamp of a decision\n%v", n, stamp, reply),
@@ -146,22 +146,22 @@ func (r *Rounds) CoordinatorAnswered(n Node, body []byte, stamp raft.Stamp) {
 
 // firstRun returns the operations that an entry has run, and their results. It returns none for a command that was
 // refused, has met a lock, or had run before.
-func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, []kv.Result) {
-	c, err := kv.DecodeCommand(e.Data)
-	answer, unreadable := kv.DecodeReply(reply)
+func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]store.Op, []store.Result) {
+	c, err := store.DecodeCommand(e.Data)
+	answer, unreadable := store.DecodeReply(reply)
 	if err != nil || unreadable != nil || c.Session.ID == 0 {
 		return nil, nil
 	}
 	id := commandIDOf(p.group, c.Session)
 	since, waits := p.waiting[id]
-	if answer.Verdict == kv.Locked && !waits {
+	if answer.Verdict == store.Locked && !waits {
 		p.waiting[id] = p.rounds
 	}
-	if answer.Verdict != kv.Applied || len(answer.Results) == 0 {
+	if answer.Verdict != store.Applied || len(answer.Results) == 0 {
 		return nil, nil
 	}
 	ops := r.contract.joined(id, c.Ops)
-	if len(ops) > 0 && ops[0].Kind == kv.Decide { // a copy that was sent again is answered with its own stamp
+	if len(ops) > 0 && ops[0].Kind == store.Decide { // a copy that was sent again is answered with its own stamp
 		r.decisions = append(r.decisions, e.Stamp)
 	}
 	if r.contract.command(id).index != e.Index {
@@ -174,24 +174,24 @@ func (r *Rounds) firstRun(p *participant, e raft.Entry, reply []byte) ([]kv.Op, 
 	return ops, answer.Results
 }
 
-func isAboutAllKeys(op kv.Op) bool {
-	return op.Kind == kv.Size || op.Kind == kv.Scan || op.Kind == kv.Clear || op.Kind == kv.Swap ||
-		op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction || op.Kind == kv.SetRedelivery ||
-		op.Kind == kv.ChangeLibraries || op.Kind == kv.SetLibraries
+func isAboutAllKeys(op store.Op) bool {
+	return op.Kind == store.Size || op.Kind == store.Scan || op.Kind == store.Clear || op.Kind == store.Swap ||
+		op.Kind == store.SetNotifications || op.Kind == store.SetEviction || op.Kind == store.SetRedelivery ||
+		op.Kind == store.ChangeLibraries || op.Kind == store.SetLibraries
 }
 
-func (p *participant) meetsLock(op kv.Op) bool {
+func (p *participant) meetsLock(op store.Op) bool {
 	for key := range op.Keys() {
 		if p.locksAll || p.locks[string(key)] || (p.lockedRange != nil && p.lockedRange.Holds(key)) {
 			return true
 		}
 	}
-	usesLibraries := op.IsFunction() || op.Kind == kv.GetLibraries
+	usesLibraries := op.IsFunction() || op.Kind == store.GetLibraries
 	return isAboutAllKeys(op) || (usesLibraries && p.locksAll)
 }
 
-func (r *Rounds) opened(p *participant, e raft.Entry, term uint64, result kv.Result) {
-	if result.Code != kv.OK {
+func (r *Rounds) opened(p *participant, e raft.Entry, term uint64, result store.Result) {
+	if result.Code != store.OK {
 		return
 	}
 	if term < r.term {
@@ -200,7 +200,7 @@ func (r *Rounds) opened(p *participant, e raft.Entry, term uint64, result kv.Res
 	r.term, r.epoch = term, result.Epoch()
 }
 
-func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {
+func (r *Rounds) decided(first *participant, e raft.Entry, d store.Decision) {
 	if d.Epoch != r.epoch {
 		r.violate(CoordinatorsFenced, first, e, "commits a round of epoch %d, but epoch %d is open", d.Epoch, r.epoch)
 	}
@@ -221,10 +221,10 @@ func (r *Rounds) decided(first *participant, e raft.Entry, d kv.Decision) {
 }
 
 // stepped checks a step or a release. If the store accepts it, it also settles the previous step.
-func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv.Result) {
+func (r *Rounds) stepped(p *participant, e raft.Entry, ops []store.Op, results []store.Result) {
 	h, _ := ops[0].StepHeader()
 	code := results[0].Code
-	if code != kv.OK && code != kv.Aborted {
+	if code != store.OK && code != store.Aborted {
 		p.behind = append(p.behind, e)
 		return
 	}
@@ -232,7 +232,7 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 		r.violate(CoordinatorsFenced, p, e, "accepts step %v after step %v", h.ID, p.fence)
 	}
 	ops = ops[1:]
-	if code == kv.Aborted {
+	if code == store.Aborted {
 		ops = nil
 	}
 	r.mostAttempts = max(r.mostAttempts, h.ID.Attempt)
@@ -267,7 +267,7 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 		locked = p.lockedKeys.sorted()
 	}
 	if p.lockedRange == nil {
-		next.writesAll = slices.ContainsFunc(ops, func(op kv.Op) bool { return isAboutAllKeys(op) && op.IsWrite() })
+		next.writesAll = slices.ContainsFunc(ops, func(op store.Op) bool { return isAboutAllKeys(op) && op.IsWrite() })
 		next.after = p.effectOf(h, ops, results[1:], next.keys)
 	} else {
 		next.writesAll = next.move != keyMove{} // [Rounds.judgeMove] checks its effect
@@ -282,7 +282,7 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []kv.Op, results []kv
 
 // settle checks the end of the pending step, before the entry that ends it is applied. It updates c from the current
 // contents to the contents that the entry must produce, and returns the text to report if the entry does not.
-func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c contents) (complaint string) {
+func (r *Rounds) settle(p *participant, e raft.Entry, h store.StepHeader, c contents) (complaint string) {
 	const uncommitted = "changes a key without a committed step"
 	s := p.pending
 	p.pending = nil
@@ -319,7 +319,7 @@ func (r *Rounds) settle(p *participant, e raft.Entry, h kv.StepHeader, c content
 }
 
 // lock notes the locks after a step that was accepted.
-func (p *participant) lock(id kv.StepID, ops []kv.Op) {
+func (p *participant) lock(id store.StepID, ops []store.Op) {
 	if !id.SameRound(p.fence) {
 		clear(p.locks)
 		p.locksAll, p.lockedRange, p.lockedKeys = false, nil, nil

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -24,7 +24,7 @@ type Store interface {
 
 // A listingStore is a [Store] that lists its keys. A cluster whose partition count changes needs such stores.
 type listingStore interface {
-	Items() iter.Seq[*kv.Item]
+	Items() iter.Seq[*store.Item]
 }
 
 // A replay is a private replica of a partition, which the checks can examine without disturbing the run. It applies the
@@ -34,7 +34,7 @@ type replay struct {
 	behind []raft.Entry
 }
 
-func (r *replay) items() iter.Seq[*kv.Item] { return r.store.(listingStore).Items() }
+func (r *replay) items() iter.Seq[*store.Item] { return r.store.(listingStore).Items() }
 
 func (r *replay) catchUp() {
 	for _, e := range r.behind {
@@ -43,15 +43,15 @@ func (r *replay) catchUp() {
 	r.behind = r.behind[:0]
 }
 
-func (r *replay) read(ops ...kv.Op) kv.Reply {
-	reply, _ := kv.DecodeReply(r.store.Read(kv.Command{Ops: ops}.AppendTo(nil), 0))
+func (r *replay) read(ops ...store.Op) store.Reply {
+	reply, _ := store.DecodeReply(r.store.Read(store.Command{Ops: ops}.AppendTo(nil), 0))
 	return reply
 }
 
 // try runs operations in a scratch store, which ignores locks.
-func (r *replay) try(h kv.StepHeader, ops []kv.Op) []kv.Result {
-	h.Committed = kv.StepID{Attempt: 1} // no step has this ID
-	reply := r.read(append([]kv.Op{h.Op(kv.Try)}, ops...)...)
+func (r *replay) try(h store.StepHeader, ops []store.Op) []store.Result {
+	h.Committed = store.StepID{Attempt: 1} // no step has this ID
+	reply := r.read(append([]store.Op{h.Op(store.Try)}, ops...)...)
 	if len(reply.Results) != 1+len(ops) {
 		panic(fmt.Sprintf("a store answered %v to a try of %v", reply, ops))
 	}
@@ -59,7 +59,7 @@ func (r *replay) try(h kv.StepHeader, ops []kv.Op) []kv.Result {
 }
 
 // clock returns the time by which the store expires keys, in milliseconds.
-func (r *replay) clock() int64 { return r.try(kv.StepHeader{}, nil)[0].Number }
+func (r *replay) clock() int64 { return r.try(store.StepHeader{}, nil)[0].Number }
 
 // A location is a key in a database.
 type location struct {
@@ -74,7 +74,7 @@ const maxLocations = 64
 
 // locationsOf returns the first keys of some operations. Beyond the limit it returns those that are watched anyway,
 // because their changes have to be explained.
-func locationsOf(ops []kv.Op, watched ...location) (keys []location) {
+func locationsOf(ops []store.Op, watched ...location) (keys []location) {
 	for _, op := range ops {
 		for key := range op.Keys() {
 			for _, db := range []uint8{op.DB, targetDatabase(op)} {
@@ -89,10 +89,10 @@ func locationsOf(ops []kv.Op, watched ...location) (keys []location) {
 }
 
 // targetDatabase returns the database to which MOVE or COPY writes. For other operations it is their own.
-func targetDatabase(op kv.Op) uint8 {
+func targetDatabase(op store.Op) uint8 {
 	var number []byte
 	switch {
-	case op.Kind != kv.Do:
+	case op.Kind != store.Do:
 	case bytes.EqualFold(op.Args[0], []byte("MOVE")) && len(op.Args) == 3:
 		number = op.Args[2]
 	case bytes.EqualFold(op.Args[0], []byte("COPY")):
@@ -102,33 +102,33 @@ func targetDatabase(op kv.Op) uint8 {
 			}
 		}
 	}
-	if db, err := strconv.ParseUint(string(number), 10, 8); err == nil && db < kv.Databases {
+	if db, err := strconv.ParseUint(string(number), 10, 8); err == nil && db < store.Databases {
 		return uint8(db)
 	}
 	return op.DB
 }
 
-// contents holds the values of some keys with their expiry, as [kv.Export] returns them. An absent key maps to the
+// contents holds the values of some keys with their expiry, as [store.Export] returns them. An absent key maps to the
 // empty string. A key whose content is unknown, for example because it is too long, is not in the map.
 type contents map[location]string
 
 // contentsOf returns what some keys hold now. A locked key is returned even if its time has passed.
 func (r *replay) contentsOf(keys []location) contents {
-	return r.effectOf(kv.StepHeader{}, nil, nil, keys)
+	return r.effectOf(store.StepHeader{}, nil, nil, keys)
 }
 
 // effectOf returns what some keys would hold after the writes of a step. It returns nothing if the scratch store does
 // not reproduce the results of the dry run, since it has a smaller budget and only copies of the keys.
-func (r *replay) effectOf(h kv.StepHeader, step []kv.Op, dry []kv.Result, keys []location) contents {
-	var ops []kv.Op
-	var want []kv.Result
+func (r *replay) effectOf(h store.StepHeader, step []store.Op, dry []store.Result, keys []location) contents {
+	var ops []store.Op
+	var want []store.Result
 	for i, op := range step {
 		if op.IsWrite() {
 			ops, want = append(ops, op), append(want, dry[i])
 		}
 	}
 	for _, l := range keys {
-		ops = append(ops, kv.Op{Kind: kv.Export, DB: l.db, Key: []byte(l.key)})
+		ops = append(ops, store.Op{Kind: store.Export, DB: l.db, Key: []byte(l.key)})
 	}
 	c, results := contents{}, r.try(h, ops)[1:]
 	for i := range want {
@@ -137,7 +137,7 @@ func (r *replay) effectOf(h kv.StepHeader, step []kv.Op, dry []kv.Result, keys [
 		}
 	}
 	for i, result := range results[len(want):] {
-		if result.Code == kv.OK || result.Code == kv.Absent {
+		if result.Code == store.OK || result.Code == store.Absent {
 			c[keys[i]] = string(result.Value)
 		}
 	}
@@ -163,8 +163,8 @@ func (c contents) differFrom(other contents, keys []location, now int64) (key lo
 // applyCountingReturns applies an entry, and returns how many unconfirmed elements it has returned to their lists.
 func (r *replay) applyCountingReturns(e raft.Entry) int {
 	total := func() uint64 {
-		if store, ok := r.store.(interface{ Summary() message.Summary }); ok {
-			return store.Summary().Redelivered
+		if state, ok := r.store.(interface{ Summary() message.Summary }); ok {
+			return state.Summary().Redelivered
 		}
 		return 0
 	}
@@ -212,9 +212,9 @@ func hasExpiringFields(content string) bool {
 
 // answersReadOf reports whether any kind of read of a key bypasses its lock.
 func (r *replay) answersReadOf(l location) bool {
-	for _, kind := range []kv.Kind{kv.Exists, kv.Require} {
-		op := kv.Op{Kind: kind, DB: l.db, Key: []byte(l.key)}
-		if r.read(op).Verdict != kv.Locked || r.store.ReadDirect(&kv.ShortRead{Ops: []kv.Op{op}}, 0) {
+	for _, kind := range []store.Kind{store.Exists, store.Require} {
+		op := store.Op{Kind: kind, DB: l.db, Key: []byte(l.key)}
+		if r.read(op).Verdict != store.Locked || r.store.ReadDirect(&store.ShortRead{Ops: []store.Op{op}}, 0) {
 			return true
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestTargetDatabase(t *testing.T) {
@@ -18,7 +18,7 @@ func TestTargetDatabase(t *testing.T) {
 		"MOVE key 99":             0,
 		"SMOVE source dest other": 0,
 	} {
-		if got := targetDatabase(kv.DoOp(bytes.Fields([]byte(command)))); got != want {
+		if got := targetDatabase(store.DoOp(bytes.Fields([]byte(command)))); got != want {
 			t.Errorf("%s writes to database %d, want %d", command, got, want)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -25,14 +25,14 @@ func TestScansWhileKeysMove(t *testing.T) {
 		h := &check.History{KeysMove: c.keysMove}
 		writer, scanner := h.NewProcess(), h.NewProcess()
 		write := func(key string) {
-			writer.Invoke(0, kv.Op{Kind: kv.Put, Key: []byte(key)})
+			writer.Invoke(0, store.Op{Kind: store.Put, Key: []byte(key)})
 			writer.Answer(0, done)
 		}
 		write("{t}c")
-		scanner.Invoke(0, kv.Op{Kind: kv.Scan, Key: []byte("{t}"), End: []byte("{t}~")})
+		scanner.Invoke(0, store.Op{Kind: store.Scan, Key: []byte("{t}"), End: []byte("{t}~")})
 		write("{t}a")
 		write("{t}b")
-		scanner.Answer(0, kv.Result{Code: kv.OK, Keys: bytes.Fields([]byte(c.listed))})
+		scanner.Answer(0, store.Result{Code: store.OK, Keys: bytes.Fields([]byte(c.listed))})
 		if got := h.Check(time.Minute).Verdict; got != c.want {
 			t.Errorf("%s: got %v, want %v", c.claim, got, c.want)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -70,14 +70,14 @@ func (q *Sequential) partition(g Group) *partitionHistory {
 
 func (q *Sequential) level(g Group) uint64 {
 	if q.LevelOf == nil {
-		return kv.Level
+		return store.Level
 	}
 	return q.LevelOf(g)
 }
 
 // Track records the operations that any client is about to send, in a session or not. Writes to other domains are
 // ignored, because the model need not know their commands.
-func (q *Sequential) Track(ops []kv.Op) {
+func (q *Sequential) Track(ops []store.Op) {
 	for _, key := range sortedKeys(ops) {
 		domain := Domain([]byte(key))
 		if at, known := slices.BinarySearch(q.domains[domain], key); !known {
@@ -88,7 +88,7 @@ func (q *Sequential) Track(ops []kv.Op) {
 
 // EntryApplied records each valid command of a partition once, in log order, with its operations. The results are nil
 // if the operations did not run in this entry, for example because the command is a duplicate.
-func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []kv.Result) {
+func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []store.Op, results []store.Result) {
 	p := q.partition(g)
 	if q.diverged {
 		return
@@ -96,19 +96,19 @@ func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []
 	p.entries = append(p.entries, appliedEntry{e.Stamp, q.now()})
 	p.advanceClock(e, len(ops))
 	q.latestClock = max(q.latestClock, p.clock)
-	if len(results) > 0 && ops[0].Kind == kv.Step {
+	if len(results) > 0 && ops[0].Kind == store.Step {
 		h, _ := ops[0].StepHeader()
 		switch results[0].Code {
-		case kv.OK:
+		case store.OK:
 			p.stepApplied(e.Stamp, h, ops[1:], q.level(g))
-		case kv.Aborted:
+		case store.Aborted:
 			p.stepApplied(e.Stamp, h, nil, q.level(g))
 		}
 		results = nil
 	}
 	for i, result := range results[:min(len(results), len(ops))] {
 		op := ops[i]
-		if result.Code != kv.OK || !op.IsWrite() {
+		if result.Code != store.OK || !op.IsWrite() {
 			continue
 		}
 		if keys := q.cellsWrittenBy(op, p.names); keys != nil && !p.write(e.Stamp, op, result, keys) {
@@ -120,8 +120,8 @@ func (q *Sequential) EntryApplied(g Group, e raft.Entry, ops []kv.Op, results []
 }
 
 // diverge notes a write whose result differs from the model.
-func (q *Sequential) diverge(g Group, e raft.Entry, op kv.Op, result kv.Result) {
-	state, _ := q.keys.stateAt(sortedKeys([]kv.Op{op}), e.Stamp)
+func (q *Sequential) diverge(g Group, e raft.Entry, op store.Op, result store.Result) {
+	state, _ := q.keys.stateAt(sortedKeys([]store.Op{op}), e.Stamp)
 	q.diverged = true
 	q.deferred = append(q.deferred, Violation{
 		Check: SequentialConsistency, At: q.now(), About: About{Group: g, Index: e.Index},
@@ -201,7 +201,7 @@ type demand struct {
 type SessionCall struct {
 	session   *Session
 	groups    []Group // the groups that the call uses
-	ops       []kv.Op
+	ops       []store.Op
 	asked     time.Duration
 	floor     raft.Stamp   // the lowest position that it may have
 	after     *SessionCall // the call at that position, or nil
@@ -211,7 +211,7 @@ type SessionCall struct {
 	follows   []*SessionCall
 
 	// These fields are set when the call is answered.
-	results  []kv.Result
+	results  []store.Result
 	keys     []string
 	position raft.Stamp
 	logged   bool // it may have shared a log entry with other calls
@@ -219,7 +219,7 @@ type SessionCall struct {
 
 // Begin is called when a call on a partition is made in the session. The call may also use other partitions. It then
 // needs to be only as fresh as the weakest demand among those partitions.
-func (s *Session) Begin(g Group, ops []kv.Op) *SessionCall {
+func (s *Session) Begin(g Group, ops []store.Op) *SessionCall {
 	s.check.Track(ops)
 	q := s.check
 	c := &SessionCall{session: s, groups: []Group{g}, ops: ops, asked: q.now(), floor: s.position, after: s.reachedBy}
@@ -261,7 +261,7 @@ func (c *SessionCall) Synced() {
 }
 
 // Wrote is called when a write was answered that ran in the entry with that stamp.
-func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
+func (c *SessionCall) Wrote(stamp raft.Stamp, results []store.Result) {
 	c.results, c.logged = results, true
 	early := stamp <= c.floor
 	for _, before := range c.follows {
@@ -278,19 +278,19 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []kv.Result) {
 // Read is called when a read was answered. A pipelined read may travel in one command with writes, and see a state
 // between them. The argument entries lists the sorted stamps of the entries in which the read has these results, where
 // zero means none. There are several if another call of the pipeline makes the same read.
-func (c *SessionCall) Read(results []kv.Result, entries ...raft.Stamp) {
+func (c *SessionCall) Read(results []store.Result, entries ...raft.Stamp) {
 	if !c.session.check.KeysMove || !c.readInParts(results) {
 		c.read(results, entries)
 	}
 }
 
-func (c *SessionCall) read(results []kv.Result, entries []raft.Stamp) {
+func (c *SessionCall) read(results []store.Result, entries []raft.Stamp) {
 	q := c.session.check
 	if q.diverged {
 		return
 	}
 	c.results, c.keys = results, sortedKeys(c.ops)
-	if c.ops[0].Kind == kv.Scan || slices.ContainsFunc(c.ops, usesAllPartitions) {
+	if c.ops[0].Kind == store.Scan || slices.ContainsFunc(c.ops, usesAllPartitions) {
 		c.keys = q.domains[Domain(c.ops[0].Key)]
 	}
 	for _, before := range c.follows {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -65,7 +65,7 @@ func (h keyHistories) changeBefore(name string, at time.Duration) raft.Stamp {
 type keyStamps map[string]raft.Stamp
 
 // WriteAcknowledged is called when a client answered a write that ran with that stamp, in a session or not.
-func (q *Sequential) WriteAcknowledged(client Client, ops []kv.Op, stamp raft.Stamp) {
+func (q *Sequential) WriteAcknowledged(client Client, ops []store.Op, stamp raft.Stamp) {
 	if q.written[client] == nil {
 		q.written[client] = keyStamps{}
 	}
@@ -77,7 +77,7 @@ func (q *Sequential) WriteAcknowledged(client Client, ops []kv.Op, stamp raft.St
 }
 
 // cellsReadBy returns the cells whose states a read shows.
-func (q *Sequential) cellsReadBy(ops []kv.Op) (names []string) {
+func (q *Sequential) cellsReadBy(ops []store.Op) (names []string) {
 	for i := range ops {
 		for _, key := range usedKeys(ops[i]) {
 			names = append(names, cellName(ops[i].DB, key))

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -147,7 +147,7 @@ func (h smallHistory) log() smallHistory {
 func (h smallHistory) passes(lazily bool) bool {
 	passes := true
 	q := check.NewSequential(func() time.Duration { return 0 }, func(check.Violation) { passes = false })
-	q.Track([]kv.Op{{Kind: kv.Get, Key: []byte("x")}, {Kind: kv.Get, Key: []byte("y")}})
+	q.Track([]store.Op{{Kind: store.Get, Key: []byte("x")}, {Kind: store.Get, Key: []byte("y")}})
 	log, applied, state := h.log(), map[byte]raft.Stamp{}, map[byte]string{}
 	applyUpTo := func(key byte, stamp raft.Stamp) {
 		for _, w := range log {
@@ -189,18 +189,18 @@ func (h smallHistory) passes(lazily bool) bool {
 }
 
 // answer returns a call as an operation and its result.
-func (h smallHistory) answer(c smallCall) ([]kv.Op, []kv.Result) {
-	op, result := kv.Op{Kind: kv.Get, Key: []byte{c.key}}, kv.Result{Code: kv.OK}
+func (h smallHistory) answer(c smallCall) ([]store.Op, []store.Result) {
+	op, result := store.Op{Kind: store.Get, Key: []byte{c.key}}, store.Result{Code: store.OK}
 	switch {
 	case c.write && c.value == "":
-		op.Kind = kv.Delete
+		op.Kind = store.Delete
 	case c.write:
-		op.Kind, op.Value, result.Version = kv.Put, []byte(c.value), uint64(c.stamp)
+		op.Kind, op.Value, result.Version = store.Put, []byte(c.value), uint64(c.stamp)
 	case c.value == "":
-		result.Code = kv.Absent
+		result.Code = store.Absent
 	default:
 		writer, _ := strconv.Atoi(c.value)
 		result.Value, result.Version = []byte(c.value), uint64(h[writer].stamp)
 	}
-	return []kv.Op{op}, []kv.Result{result}
+	return []store.Op{op}, []store.Result{result}
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -15,36 +15,36 @@ import (
 type sequentialTest struct {
 	*check.Sequential
 	now    time.Duration
-	stores map[check.Group]*kv.Store
+	stores map[check.Group]*store.Store
 	found  []check.Violation
 }
 
 func newSequentialTest() *sequentialTest {
-	s := &sequentialTest{stores: map[check.Group]*kv.Store{'x': kv.New(), 'y': kv.New()}}
+	s := &sequentialTest{stores: map[check.Group]*store.Store{'x': store.New(), 'y': store.New()}}
 	s.Sequential = check.NewSequential(func() time.Duration { return s.now }, func(v check.Violation) { s.found = append(s.found, v) })
-	for _, store := range s.stores {
-		store.Apply(1, kv.RaiseCommand(kv.Level))
+	for _, partition := range s.stores {
+		partition.Apply(1, store.RaiseCommand(store.Level))
 	}
 	return s
 }
 
-func commandOps(command string) []kv.Op {
+func commandOps(command string) []store.Op {
 	var args [][]byte
 	for word := range strings.FieldsSeq(command) {
 		args = append(args, []byte(word))
 	}
-	return []kv.Op{kv.DoOp(args)}
+	return []store.Op{store.DoOp(args)}
 }
 
 // groupOf returns the partition of a key, which is named by its first letter.
-func groupOf(ops []kv.Op) check.Group { return check.Group(ops[0].Key[0]) }
+func groupOf(ops []store.Op) check.Group { return check.Group(ops[0].Key[0]) }
 
 // commit runs a command with a stamp, while the leader's clock shows the present time.
-func (s *sequentialTest) commit(stamp time.Duration, command string) []kv.Result {
+func (s *sequentialTest) commit(stamp time.Duration, command string) []store.Result {
 	ops := commandOps(command)
-	data := kv.Command{Ops: ops, Session: kv.Session{ID: uint64(stamp), Born: uint64(stamp - 1), Serial: 1}}.AppendTo(nil)
-	e := raft.Entry{Stamp: raft.Stamp(stamp), Data: kv.WithTime(data, uint64(stamp), uint64(s.now))}
-	reply, _ := kv.DecodeReply(s.stores[groupOf(ops)].Apply(uint64(stamp), e.Data))
+	data := store.Command{Ops: ops, Session: store.Session{ID: uint64(stamp), Born: uint64(stamp - 1), Serial: 1}}.AppendTo(nil)
+	e := raft.Entry{Stamp: raft.Stamp(stamp), Data: store.WithTime(data, uint64(stamp), uint64(s.now))}
+	reply, _ := store.DecodeReply(s.stores[groupOf(ops)].Apply(uint64(stamp), e.Data))
 	s.Track(ops)
 	s.EntryApplied(groupOf(ops), e, ops, reply.Results)
 	return reply.Results
@@ -63,8 +63,8 @@ func (s *sequentialTest) write(in *check.Session, stamp time.Duration, command s
 }
 
 // told returns a reply that consists of the given words.
-func told(words string) []kv.Result {
-	return []kv.Result{{Code: kv.OK, Value: []byte(strings.ReplaceAll(words, " ", "\r\n"))}}
+func told(words string) []store.Result {
+	return []store.Result{{Code: store.OK, Value: []byte(strings.ReplaceAll(words, " ", "\r\n"))}}
 }
 
 func readSet(in *check.Session, key, members string) {

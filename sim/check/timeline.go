@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -87,8 +87,8 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 }
 
 // write replays an operation that has taken effect, and reports whether the model gives the same result.
-func (t *timeline) write(stamp raft.Stamp, op kv.Op, result kv.Result, keys []string) bool {
-	c := answeredCall([]kv.Op{op}, []kv.Result{result}, keys, span{t.clock, t.clock})
+func (t *timeline) write(stamp raft.Stamp, op store.Op, result store.Result, keys []string) bool {
+	c := answeredCall([]store.Op{op}, []store.Result{result}, keys, span{t.clock, t.clock})
 	c.keysMove = t.keysMove
 	return t.keys.replay(stamp, c, func(key string, state cell) { t.set(key, stamp, state) })
 }
@@ -168,12 +168,12 @@ func timeOfEntry(e raft.Entry) time.Duration {
 }
 
 // answeredCall returns a call for the model. Keys must be sorted.
-func answeredCall(ops []kv.Op, results []kv.Result, keys []string, during span) *call {
+func answeredCall(ops []store.Op, results []store.Result, keys []string, during span) *call {
 	return &call{ops: ops, results: results, keys: keys, during: during, returned: 1}
 }
 
 // sortedKeys returns the distinct cells of operations.
-func sortedKeys(ops []kv.Op) (keys []string) {
+func sortedKeys(ops []store.Op) (keys []string) {
 	for i := range ops {
 		keys = append(keys, cellNames(&ops[i])...)
 	}

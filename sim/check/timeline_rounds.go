@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -17,10 +17,10 @@ import (
 
 // roundState is what a timeline knows about the round that its partition takes part in.
 type roundState struct {
-	step        kv.StepHeader // the newest step that the store has accepted
+	step        store.StepHeader // the newest step that the store has accepted
 	locked      map[string]bool
 	lockedAll   bool
-	lockedRange *kv.KeyRange
+	lockedRange *store.KeyRange
 	move        keyMove  // the move that this step makes, or zero
 	written     []string // cells that the round has changed; they get their version when the step takes effect
 }
@@ -33,7 +33,7 @@ func (r *roundState) isLocked(name string) bool {
 
 // stepApplied records a step that the store has accepted at a feature level. If it has acted only as a release, ops is
 // empty.
-func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op, level uint64) {
+func (t *timeline) stepApplied(stamp raft.Stamp, h store.StepHeader, ops []store.Op, level uint64) {
 	r := &t.round
 	for _, name := range r.written {
 		if last := &t.keys[name][len(t.keys[name])-1].cell; last.present() {
@@ -57,7 +57,7 @@ func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op, l
 	if keyRange != nil { // it replaces the range of an earlier attempt
 		r.lockedRange = nil
 	}
-	expiresAll := all || (keyRange != nil && level < kv.FidelityLevel)
+	expiresAll := all || (keyRange != nil && level < store.FidelityLevel)
 	expires := func(name string) bool {
 		key := keyOfCell(name)
 		return expiresAll || keys[key] || (keyRange != nil && keyRange.Holds([]byte(key)))
@@ -69,13 +69,13 @@ func (t *timeline) stepApplied(stamp raft.Stamp, h kv.StepHeader, ops []kv.Op, l
 
 // A DecidedCall is a command that has run in a round, as its client sent it.
 type DecidedCall struct {
-	Ops     []kv.Op
-	Results []kv.Result
+	Ops     []store.Op
+	Results []store.Result
 }
 
 // RoundDecided records a Decide that has committed its round, with the round's calls in order. Call it after
 // [Sequential.EntryApplied].
-func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCall) {
+func (q *Sequential) RoundDecided(e raft.Entry, d store.Decision, calls []DecidedCall) {
 	if len(d.Steps) == 0 || q.diverged {
 		return
 	}
@@ -86,7 +86,7 @@ func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCa
 	at := time.Duration(round.step.Time) * time.Millisecond
 	for _, c := range calls {
 		for i, result := range c.Results {
-			if op := c.Ops[i]; result.Code == kv.OK && op.IsWrite() && !q.writeInRound(e.Stamp, at, op, result) {
+			if op := c.Ops[i]; result.Code == store.OK && op.IsWrite() && !q.writeInRound(e.Stamp, at, op, result) {
 				q.diverge(groupOfPartition(0), e, op, result)
 				return
 			}
@@ -97,7 +97,7 @@ func (q *Sequential) RoundDecided(e raft.Entry, d kv.Decision, calls []DecidedCa
 
 // writeInRound replays an operation of a round that has run at the given wall-clock time. It reports whether the model
 // gives the same result.
-func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op kv.Op, result kv.Result) bool {
+func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op store.Op, result store.Result) bool {
 	var all []string
 	if op.Keyless() {
 		all = slices.Collect(maps.Keys(q.keys)) // any order: the result is sorted
@@ -106,7 +106,7 @@ func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op kv.Op, 
 	if keys == nil {
 		return true
 	}
-	c := answeredCall([]kv.Op{op}, []kv.Result{result}, keys, span{at, at})
+	c := answeredCall([]store.Op{op}, []store.Result{result}, keys, span{at, at})
 	c.inRound, c.keysMove = true, q.KeysMove
 	return q.keys.replay(stamp, c, func(name string, state cell) {
 		t := q.partition(q.groupOfCell(name))
@@ -117,24 +117,24 @@ func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op kv.Op, 
 
 // cellsWrittenBy returns the sorted cells that a write may change, or nil if it changes none that the model knows.
 // The argument reached has the cells of the partitions in which it runs.
-func (q *Sequential) cellsWrittenBy(op kv.Op, reached []string) []string {
+func (q *Sequential) cellsWrittenBy(op store.Op, reached []string) []string {
 	switch {
 	case flushesAll(&op):
 		return slices.Sorted(slices.Values(reached))
 	case changesDatabase(&op):
 		return swappableCells(reached)
-	case op.Kind == kv.KeepPiece || op.Kind == kv.SetNotifications || op.Kind == kv.SetEviction || op.Kind == kv.SetRedelivery:
+	case op.Kind == store.KeepPiece || op.Kind == store.SetNotifications || op.Kind == store.SetEviction || op.Kind == store.SetRedelivery:
 		return nil
 	case q.domains[domainOfOp(&op)] == nil:
 		return nil
 	case op.Keyless():
 		return q.domains[domainOfOp(&op)]
 	}
-	return sortedKeys([]kv.Op{op})
+	return sortedKeys([]store.Op{op})
 }
 
 // groupsOf returns the partitions that operations use.
-func (q *Sequential) groupsOf(ops []kv.Op) (groups []Group) {
+func (q *Sequential) groupsOf(ops []store.Op) (groups []Group) {
 	if slices.ContainsFunc(ops, usesAllPartitions) {
 		return q.allGroups()
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
@@ -91,7 +91,7 @@ func (s *sights) see(e *sim.Event) {
 		}
 	case sim.Sent:
 		if r, is := e.Message.(message.Response); is && r.Outcome == message.Done {
-			if reply, err := kv.DecodeReply(r.Body); err == nil && reply.Verdict == kv.SessionExpired {
+			if reply, err := store.DecodeReply(r.Body); err == nil && reply.Verdict == store.SessionExpired {
 				s.forgotten++
 			}
 		}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -135,7 +135,7 @@ func (r *run) watchService() {
 	if r.monitor.healed && r.linksStall() {
 		r.endOutliers()
 	}
-	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(kv.Level)}
+	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(store.Level)}
 	r.service.period = period
 	r.confineClients()
 	r.startCallers()

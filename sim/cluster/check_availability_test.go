@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -123,7 +123,7 @@ func runWithSmallFollower(dataBytes int) *run {
 	r.build(nil)
 	r.world.RunUntil(r.over, 5*time.Second)
 	r.world.Crash(1)
-	r.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Put, Key: []byte("data"), Value: make([]byte, dataBytes)}, kv.OK)
+	r.insist(check.DiskLimited, 0, store.Op{Kind: store.Put, Key: []byte("data"), Value: make([]byte, dataBytes)}, store.OK)
 	return r
 }
 

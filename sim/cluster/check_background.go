@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/raft/scale"
@@ -48,7 +48,7 @@ func (m *observedMachine) checkBackgroundWork(e raft.Entry, result []byte, first
 	if !first || e.Kind != raft.Command {
 		return
 	}
-	command, err := kv.DecodeCommand(e.Data)
+	command, err := store.DecodeCommand(e.Data)
 	if err != nil {
 		return
 	}
@@ -62,11 +62,11 @@ func (m *observedMachine) checkBackgroundWork(e raft.Entry, result []byte, first
 	w.most = max(w.most, work)
 	limit(evicted, w.scale.Count(maxVictims), "evictions")
 	if len(command.Ops) == 0 {
-		listed := len(slices.Collect(kv.VictimsOf(e.Data))) + len(slices.Collect(kv.AbandonedIn(e.Data)))
+		listed := len(slices.Collect(store.VictimsOf(e.Data))) + len(slices.Collect(store.AbandonedIn(e.Data)))
 		limit(work-listed, w.scale.Count(hurriedRemovals)+removalsPerField, "removals for expiry and redelivery")
 	}
 	for i := range command.Ops {
-		if op := &command.Ops[i]; op.Kind == kv.ExportRange {
+		if op := &command.Ops[i]; op.Kind == store.ExportRange {
 			const encodingFactor = 2 // the limit counts memory, and an encoding may be a little longer
 			limit(exportedBytes(op, result, i), encodingFactor*op.Limit, "bytes of keys that leave one database")
 		}
@@ -75,13 +75,13 @@ func (m *observedMachine) checkBackgroundWork(e raft.Entry, result []byte, first
 
 // exportedBytes returns the most bytes that the operation at a position of its command has exported from one database. The first
 // key of the range may have any size, and does not count.
-func exportedBytes(op *kv.Op, result []byte, position int) int {
-	reply, err := kv.DecodeReply(result)
+func exportedBytes(op *store.Op, result []byte, position int) int {
+	reply, err := store.DecodeReply(result)
 	if err != nil || position >= len(reply.Results) {
 		return 0
 	}
-	bytes := make([]int, kv.Tables)
-	for moved := range kv.MovedKeys(reply.Results[position].RangeExport().Moved) {
+	bytes := make([]int, store.Tables)
+	for moved := range store.MovedKeys(reply.Results[position].RangeExport().Moved) {
 		if string(ring.Position(moved.Key)) != op.KeyRange().From {
 			bytes[moved.DB] += len(moved.Key) + len(moved.Value)
 		}
@@ -94,7 +94,7 @@ const backlogRemovals = manyFields * removalsPerField
 
 // allowsBacklogs reports whether the stores pace all background work, and have room for a backlog.
 func (d *drill) allowsBacklogs() bool {
-	return d.run.allPartitionsHave(kv.FidelityLevel) && d.run.plan.Volume() == 0
+	return d.run.allPartitionsHave(store.FidelityLevel) && d.run.plan.Volume() == 0
 }
 
 // meetBacklogs lets many keys or fields expire at once. Neither the first entry that meets them nor a later entry may remove them all.
@@ -106,7 +106,7 @@ func (d *drill) meetBacklogs() {
 		func() { d.putExpiring(backlogRemovals, promptly) },
 		func() { d.putExpiringFields("a", manyFields, promptly) },
 	} {
-		for _, meet := range []func(){d.write, func() { d.run.ask(router.Everywhere, kv.Op{Kind: kv.Size}) }} {
+		for _, meet := range []func(){d.write, func() { d.run.ask(router.Everywhere, store.Op{Kind: store.Size}) }} {
 			fill()
 			d.expectPaced(func() {
 				d.sleep(promptly + slowSync)
@@ -122,11 +122,11 @@ func (d *drill) returnBacklog() {
 	if !d.allowsBacklogs() {
 		return
 	}
-	set := func(setting kv.Redelivery) {
-		d.run.insist(check.Progress, router.Everywhere, kv.SetRedeliveryOp(setting, scope.AllParts), kv.OK)
+	set := func(setting store.Redelivery) {
+		d.run.insist(check.Progress, router.Everywhere, store.SetRedeliveryOp(setting, scope.AllParts), store.OK)
 	}
-	set(kv.Redelivery{On: true})
-	defer set(kv.Redelivery{})
+	set(store.Redelivery{On: true})
+	defer set(store.Redelivery{})
 	pop := d.op(fmt.Sprint("LPOP $a ", backlogRemovals))
 	pop.Redeliver = true
 	d.do(d.op("RPUSH $a" + strings.Repeat(" job", backlogRemovals)))
@@ -134,7 +134,7 @@ func (d *drill) returnBacklog() {
 	d.expectPaced(func() { d.sleep(returnLimit) })
 	returned := numbers(d.do(d.op("LLEN $a"))...)
 	d.expect(returned == fmt.Sprint(backlogRemovals), check.JobsKept, "%s of %d jobs have returned in time", returned, backlogRemovals)
-	d.do(kv.Op{Kind: kv.Delete, Key: d.key("a")})
+	d.do(store.Op{Kind: store.Delete, Key: d.key("a")})
 }
 
 // expectPaced checks all entries that are applied during a function, which may send only short commands.

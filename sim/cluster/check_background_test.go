@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -15,7 +15,7 @@ func TestLongBackgroundEntriesAreFound(t *testing.T) {
 		p := plan.Draw(leaderCrashes, 1)
 		p.Strikes, p.Limits = nil, plan.Limits{}
 		r := newRun(p)
-		r.level = kv.Level
+		r.level = store.Level
 		r.build(nil)
 		r.monitor.background.scale = expected // the stores keep the sizes of production
 		d := &drill{run: r, tag: "{tag}"}

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -67,7 +67,7 @@ func (u *user) checkBatch(leader actors.NodeID, batch wire.FeedBatch) {
 	}
 	for _, event := range batch.Events {
 		allows := func(p *permissions) bool { return p.allowsChannel(event.Name) }
-		if event.Kind != kv.Omitted && event.Name != "" && !anyVersion(g.reported[g.feedKnows:], allows) {
+		if event.Kind != store.Omitted && event.Name != "" && !anyVersion(g.reported[g.feedKnows:], allows) {
 			u.run.failf(check.UsersConfined, "%s was sent a message that its rules denied\nchannel: %s", u.name, event.Name)
 		}
 	}

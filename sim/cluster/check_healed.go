@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -68,17 +68,17 @@ func (r *run) probe(client actors.Ref, partition int, until time.Duration, writa
 	if left <= 0 {
 		return
 	}
-	op := kv.Op{Kind: kv.Put, Key: r.keyIn(partition), Value: []byte("alive")}
+	op := store.Op{Kind: store.Put, Key: r.keyIn(partition), Value: []byte("alive")}
 	if slices.ContainsFunc(r.holdersOf(partition), r.mayBeFull) { // such a node may refuse data, but never a deletion
-		op = kv.Op{Kind: kv.Delete, Key: op.Key}
+		op = store.Op{Kind: store.Delete, Key: op.Key}
 	}
 	r.world.Send(client, router.Submit{Calls: []*router.Call{{
-		Ops:     []kv.Op{op},
+		Ops:     []store.Op{op},
 		Timeout: left,
 		Done: func(c *router.Call) {
 			var failure *router.Error
 			switch {
-			case c.Err == nil && c.Results[0].Code != kv.DiskFull:
+			case c.Err == nil && c.Results[0].Code != store.DiskFull:
 				writable[partition] = true
 			case c.Err == nil, wasDenied(c): // a user who was created again has to log in again
 				r.world.After(probeAgain, func() { r.probe(client, partition, until, writable) })
@@ -220,17 +220,17 @@ func (r *run) audit(c actors.Ref, held *router.Holdings, until time.Duration) {
 func (r *run) growWindow(c actors.Ref) {
 	for p := range r.partitions() {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
-			Ops: []kv.Op{{Kind: kv.Get, Key: r.keyIn(p)}}, Done: func(*router.Call) {},
+			Ops: []store.Op{{Kind: store.Get, Key: r.keyIn(p)}}, Done: func(*router.Call) {},
 		}}})
 	}
 	for p := r.partitions(); p < len(r.groupMap().Owners); p++ { // a group beyond the partition count has no key
-		r.world.Send(c, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{{Kind: kv.Size}}, Partition: p, Done: func(*router.Call) {}}}})
+		r.world.Send(c, router.Submit{Calls: []*router.Call{{Ops: []store.Op{{Kind: store.Size}}, Partition: p, Done: func(*router.Call) {}}}})
 	}
 	// Only a write across partitions is sure to go to the coordinator. A dead member may hold the feature level too low
 	// for that, which checkSettled handles.
-	if r.partitions() > 1 && r.allPartitionsHave(kv.KeyspaceLevel) {
+	if r.partitions() > 1 && r.allPartitionsHave(store.KeyspaceLevel) {
 		r.world.Send(c, router.Submit{Calls: []*router.Call{{
-			Ops:  []kv.Op{{Kind: kv.Delete, Key: r.keyIn(0)}, {Kind: kv.Delete, Key: r.keyIn(1)}},
+			Ops:  []store.Op{{Kind: store.Delete, Key: r.keyIn(0)}, {Kind: store.Delete, Key: r.keyIn(1)}},
 			Done: func(*router.Call) {},
 		}}})
 	}

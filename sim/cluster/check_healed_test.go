@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -301,7 +301,7 @@ func TestBusyClient(t *testing.T) {
 			c := r.clients[1]
 			r.network.Add("cut", network.Cut{From: []actors.NodeID{c.Node}, To: r.servers})
 			r.world.Send(c, router.Submit{Calls: []*router.Call{{
-				Ops: []kv.Op{{Kind: kv.Get, Key: []byte("k")}}, Timeout: time.Hour, Done: func(*router.Call) {},
+				Ops: []store.Op{{Kind: store.Get, Key: []byte("k")}}, Timeout: time.Hour, Done: func(*router.Call) {},
 			}}})
 		}
 	})

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -101,8 +101,8 @@ func (d *drill) pushInSlices() {
 		return
 	}
 	waiter, leader := d.wait(1, "BLPOP $a 0"), d.leader()
-	ops := []kv.Op{{Kind: kv.Begin, Key: d.key("a")}, d.op("RPUSH $a job-1")}
-	push := d.newRequest(append(ops, slices.Repeat([]kv.Op{d.op("LLEN $b")}, 10)...)...)
+	ops := []store.Op{{Kind: store.Begin, Key: d.key("a")}, d.op("RPUSH $a job-1")}
+	push := d.newRequest(append(ops, slices.Repeat([]store.Op{d.op("LLEN $b")}, 10)...)...)
 	d.submit(d.run.clients[0], push)
 	slicesSeen := 0
 	d.run.waitFor(func() bool {

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -36,11 +36,11 @@ var localFaults = []plan.FaultKind{
 
 // everydayWays are the write methods of applications that the drills of full nodes do not use.
 var everydayWays = []way{
-	{name: "a push and a pop", ops: func(w writeTarget) []kv.Op {
-		return []kv.Op{doOp("RPUSH", w.key+"-queue", w.value()), doOp("LPOP", w.key+"-queue")}
+	{name: "a push and a pop", ops: func(w writeTarget) []store.Op {
+		return []store.Op{doOp("RPUSH", w.key+"-queue", w.value()), doOp("LPOP", w.key+"-queue")}
 	}},
-	{name: "a write with a TTL", ops: func(w writeTarget) []kv.Op {
-		return []kv.Op{{Kind: kv.PutExpiring, Key: []byte(w.key), Value: []byte(w.value()), TTL: 300}}
+	{name: "a write with a TTL", ops: func(w writeTarget) []store.Op {
+		return []store.Op{{Kind: store.PutExpiring, Key: []byte(w.key), Value: []byte(w.value()), TTL: 300}}
 	}},
 }
 
@@ -93,7 +93,7 @@ func (r *run) watchMinorities() {
 		if r.monitor.healed {
 			return
 		}
-		if len(r.lastingMinority(r.world.Now()).servers) > 0 && r.allPartitionsHave(kv.Level) {
+		if len(r.lastingMinority(r.world.Now()).servers) > 0 && r.allPartitionsHave(store.Level) {
 			for p := range r.partitions() {
 				r.writeBesideMinority(chance, p)
 			}
@@ -117,7 +117,7 @@ func (r *run) writeBesideMinority(chance *sim.Stream, partition int) {
 	call.Timeout = r.containTimeout()
 	call.Done = func(c *router.Call) {
 		r.service.calls--
-		if c.Err == nil && outcomeOf(c.Results) == kv.OK {
+		if c.Err == nil && outcomeOf(c.Results) == store.OK {
 			return
 		}
 		if m := r.lastingMinority(began); len(m.servers) > 0 && !r.wouldFailWithout(m, needed, c) {
@@ -145,7 +145,7 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) boo
 			n := actors.NodeID(id)
 			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || r.disksHit.damaged[n]
 		})
-		lacksMemory := c.Err == nil && outcomeOf(c.Results) == kv.OutOfMemory && slices.ContainsFunc(healthy, r.lackedMemory)
+		lacksMemory := c.Err == nil && outcomeOf(c.Results) == store.OutOfMemory && slices.ContainsFunc(healthy, r.lackedMemory)
 		lacksSpace := slices.ContainsFunc(healthy, r.mayBeFull) || (refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow))
 		if 2*len(working) <= len(r.groupMap().Owners[p]) || lacksMemory || lacksSpace {
 			return true
@@ -167,7 +167,7 @@ func (r *run) mayBeLow(n actors.NodeID) bool {
 }
 
 func refusedForSpace(c *router.Call) bool {
-	return errors.Is(c.Err, router.ErrDiskFull) || (c.Err == nil && outcomeOf(c.Results) == kv.DiskFull)
+	return errors.Is(c.Err, router.ErrDiskFull) || (c.Err == nil && outcomeOf(c.Results) == store.DiskFull)
 }
 
 func describeFailure(c *router.Call) string {

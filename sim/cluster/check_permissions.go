@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -103,7 +103,7 @@ func (u *user) checkOutcome(e *operation, c *router.Call) {
 		if !u.anyVersionSince(e.began, denies) {
 			u.run.failf(check.UsersServed, "%s was denied a call that its rules allowed\nrequest: %v\nerror: %v", u.name, e.ops, c.Err)
 		}
-	case c.Err != nil, e.blocks && c.Results[0].Code == kv.Absent, !slices.ContainsFunc(c.Results, showsData):
+	case c.Err != nil, e.blocks && c.Results[0].Code == store.Absent, !slices.ContainsFunc(c.Results, showsData):
 	case !u.anyVersionSince(e.began, allows):
 		u.run.failf(check.UsersConfined, "%s ran a call that its rules denied\nrequest: %v\nresult: %v", u.name, e.ops, c.Results)
 	}
@@ -117,13 +117,13 @@ func (l *lane) mayEndWithDeniedWrite(e *operation) bool {
 }
 
 // withoutWithheld omits the operations that a client may have replaced by markers, because a full node had refused its upload.
-func (r *run) withoutWithheld(e *operation, results []kv.Result) *operation {
+func (r *run) withoutWithheld(e *operation, results []store.Result) *operation {
 	if r.plan.Limits.Memory+r.plan.Volume() == 0 {
 		return e
 	}
 	sent := &operation{name: e.name}
 	for i, op := range e.ops {
-		if showsData(results[i]) || !(kv.Command{Ops: []kv.Op{op}}).Grows() {
+		if showsData(results[i]) || !(store.Command{Ops: []store.Op{op}}).Grows() {
 			sent.ops = append(sent.ops, op)
 		}
 	}
@@ -131,13 +131,13 @@ func (r *run) withoutWithheld(e *operation, results []kv.Result) *operation {
 }
 
 // showsData reports whether a result depends on its keys. A full node may refuse a script or an upload before it is checked.
-func showsData(r kv.Result) bool {
-	return r.Code != kv.OutOfMemory && r.Code != kv.DiskFull && r.Code != kv.Aborted
+func showsData(r store.Result) bool {
+	return r.Code != store.OutOfMemory && r.Code != store.DiskFull && r.Code != store.Aborted
 }
 
 // servedUsers returns the users that a healed cluster must serve. A dead member may keep the feature level too low for logins.
 func (r *run) servedUsers() []*user {
-	if r.logins == nil || !r.allPartitionsHave(kv.FidelityLevel) {
+	if r.logins == nil || !r.allPartitionsHave(store.FidelityLevel) {
 		return nil
 	}
 	return r.logins.users

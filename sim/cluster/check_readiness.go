@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/readiness"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -95,7 +95,7 @@ func (p *probes) noteTolerance(m ring.Map) {
 			wanted = len(active)
 		}
 		move, moves := m.Move(g)
-		if moves && m.Level < kv.LargeLevel && (p.run.strikes[plan.RollBack]+p.run.strikes[plan.Trial] > 0 || p.run.newestLevel() < kv.LargeLevel) {
+		if moves && m.Level < store.LargeLevel && (p.run.strikes[plan.RollBack]+p.run.strikes[plan.Trial] > 0 || p.run.newestLevel() < store.LargeLevel) {
 			wanted = min(wanted, len(move.To))
 		}
 		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || (!moves && len(m.OwnersOf(g)) >= safeFactor))

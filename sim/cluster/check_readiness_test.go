@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/readiness"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -106,7 +106,7 @@ func TestReturnedMemberIsForgotten(t *testing.T) {
 	r.build(nil)
 	old, successor := ring.Member{ID: 2}, ring.Member{ID: 5, Replaces: 2}
 	joined := ring.Map{Members: []ring.Member{old, successor}, NextID: 6}
-	r.checkReturnedStay(MapChange{ring.Map{Members: []ring.Member{old}, NextID: 5, Level: kv.Level}, joined})
+	r.checkReturnedStay(MapChange{ring.Map{Members: []ring.Member{old}, NextID: 5, Level: store.Level}, joined})
 	r.checkReturnedStay(MapChange{joined, ring.Map{Members: []ring.Member{{ID: 5}}, NextID: 6}})
 	if len(r.violations) != 1 || r.violations[0].Check != check.ReturnedStay {
 		t.Errorf("found %v", r.violations)

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -36,8 +36,8 @@ func (l loads) add(servers []ring.NodeID, bytes int) {
 
 // partitionBytes returns the memory that one replica of a partition takes.
 func (r *run) partitionBytes(p int) int {
-	if store := r.monitor.newest[groupAt(p)]; store != nil {
-		return int(store.Summary().MemoryBytes)
+	if state := r.monitor.newest[groupAt(p)]; state != nil {
+		return int(state.Summary().MemoryBytes)
 	}
 	return 0
 }
@@ -189,11 +189,11 @@ const recordBytes = 100
 // storedKeys returns the keys of all partitions, in the order in which they move.
 func (r *run) storedKeys() (keys []storedKey) {
 	for p := range r.partitions() {
-		store, lists := r.monitor.newest[groupAt(p)].(interface{ Items() iter.Seq[*kv.Item] })
+		state, lists := r.monitor.newest[groupAt(p)].(interface{ Items() iter.Seq[*store.Item] })
 		if !lists || r.monitor.midEntry[groupAt(p)] != nil {
 			continue
 		}
-		for item := range store.Items() {
+		for item := range state.Items() {
 			bytes := len(item.Key) + recordBytes + len(slices.Concat(item.Chunks...))
 			if item.Collection != nil {
 				bytes += item.Collection.Bytes()

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
@@ -95,15 +95,15 @@ func (r *run) observePhases(e *sim.Event) {
 
 // phasesOf returns the phases that begin when a command is sent and when it is committed, if there are any.
 func phasesOf(command []byte) (sent, committed plan.Phase) {
-	switch c, err := kv.DecodeCommand(command); {
+	switch c, err := store.DecodeCommand(command); {
 	case err != nil || len(c.Ops) == 0:
-	case c.Ops[0].Kind == kv.OpenEpoch:
+	case c.Ops[0].Kind == store.OpenEpoch:
 		return plan.Opening, ""
-	case c.Ops[0].Kind == kv.Decide:
+	case c.Ops[0].Kind == store.Decide:
 		return plan.Deciding, plan.Decided
-	case c.Ops[0].Kind == kv.Step && len(c.Ops) > 1:
+	case c.Ops[0].Kind == store.Step && len(c.Ops) > 1:
 		return plan.Locking, plan.Locked
-	case c.Ops[0].Kind == kv.Step:
+	case c.Ops[0].Kind == store.Step:
 		return plan.Releasing, ""
 	}
 	return "", ""

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim"
@@ -20,15 +20,15 @@ type (
 )
 
 func (s hidesReleases) IsStep(command []byte) (step, release bool) {
-	step, _ = kv.IsStep(command)
+	step, _ = store.IsStep(command)
 	return step, false
 }
 
 func (refusesReleases) StartApply(raft.Entry) peer.Job { return nil }
 
 func (s refusesReleases) Apply(e raft.Entry) []byte {
-	if _, release := kv.IsStep(e.Data); release {
-		return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.Mismatch}}}.AppendTo(nil)
+	if _, release := store.IsStep(e.Data); release {
+		return store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.Mismatch}}}.AppendTo(nil)
 	}
 	return s.Store.Apply(e)
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -120,14 +120,14 @@ func (d *drill) expect(ok bool, rule, format string, args ...any) {
 }
 
 // op parses a Redis command into an operation. A word that begins with $ is a key of the drill.
-func (d *drill) op(command string) kv.Op {
+func (d *drill) op(command string) store.Op {
 	words := bytes.Fields([]byte(command))
 	for i, word := range words {
 		if name, isKey := bytes.CutPrefix(word, []byte("$")); isKey {
 			words[i] = d.key(string(name))
 		}
 	}
-	return kv.DoOp(words)
+	return store.DoOp(words)
 }
 
 func (d *drill) key(name string) []byte { return []byte(d.tag + name) }
@@ -139,7 +139,7 @@ type request struct {
 }
 
 // newRequest returns a call that is not submitted yet.
-func (d *drill) newRequest(ops ...kv.Op) *request {
+func (d *drill) newRequest(ops ...store.Op) *request {
 	q := &request{}
 	q.Call = router.Call{
 		Ops: ops, Partition: d.partition, Timeout: healLimit,
@@ -158,28 +158,28 @@ func (d *drill) submit(by actors.Ref, requests ...*request) {
 
 // await waits for a request, and returns one result for each operation. If the request fails, the results are zero and
 // the drill ends.
-func (d *drill) await(q *request) []kv.Result {
+func (d *drill) await(q *request) []store.Result {
 	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
 	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	if len(q.Results) == 0 {
-		return make([]kv.Result, len(q.Ops))
+		return make([]store.Result, len(q.Ops))
 	}
 	return q.Results
 }
 
 // do makes the first client run operations as one command.
-func (d *drill) do(ops ...kv.Op) []kv.Result {
+func (d *drill) do(ops ...store.Op) []store.Result {
 	q := d.newRequest(ops...)
 	d.submit(d.run.clients[0], q)
 	return d.await(q)
 }
 
 // write adds an entry to the log.
-func (d *drill) write() { d.do(kv.Op{Kind: kv.Delete, Key: d.key("other")}) }
+func (d *drill) write() { d.do(store.Op{Kind: store.Delete, Key: d.key("other")}) }
 
 // holds reports whether the log of the partition says that a key is present.
 func (d *drill) holds(name string) bool {
-	return d.run.peek(d.partition, kv.Op{Kind: kv.Exists, Key: d.key(name)}).Number == 1
+	return d.run.peek(d.partition, store.Op{Kind: store.Exists, Key: d.key(name)}).Number == 1
 }
 
 // changeLeader hands the partition to a follower, or crashes its leader if to is zero. It returns as soon as another

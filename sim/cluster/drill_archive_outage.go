@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -41,9 +41,9 @@ func (r *run) checkArchiveOutage() {
 	key := []byte(r.absentKeyIn(partition))
 	for range snapshots {
 		for range writes {
-			r.insist(check.ArchivesSurviveOutages, partition, kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, 1+a.chance.IntN(2000))}, kv.OK)
+			r.insist(check.ArchivesSurviveOutages, partition, store.Op{Kind: store.Put, Key: key, Value: make([]byte, 1+a.chance.IntN(2000))}, store.OK)
 		}
-		r.ask(partition, kv.Op{Kind: kv.Delete, Key: key})
+		r.ask(partition, store.Op{Kind: store.Delete, Key: key})
 		for _, holder := range r.newestMap().Holders(partition) {
 			group := wire.Group(partition)
 			r.world.Send(actors.Ref{Node: actors.NodeID(holder), Name: message.PeerName(group)}, journal.Compact{Group: group})

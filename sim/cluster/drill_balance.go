@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -22,7 +22,7 @@ const (
 // resetBalance empties the cluster, returns it to the ring's placement, and turns balancing on.
 func (d *drill) resetBalance() bool {
 	r := d.run
-	if !d.needs(r.allPartitionsHave(kv.FidelityLevel) && r.partitions() > 1, "several partitions at a feature level with balancing") {
+	if !d.needs(r.allPartitionsHave(store.FidelityLevel) && r.partitions() > 1, "several partitions at a feature level with balancing") {
 		return false
 	}
 	r.clearStores(check.BalanceRests)
@@ -64,7 +64,7 @@ func (d *drill) balanceBytes() {
 	server := m.Owners[r.world.Stream("filled server").IntN(m.Partitions())][0]
 	partitions := slices.DeleteFunc(m.PartitionsOf(server), m.Spare)
 	setPolicy := func(policy eviction.Policy) {
-		r.insist(check.BalanceRests, router.Everywhere, kv.SetEvictionOp(eviction.Setting{Policy: policy}, eviction.AllParts), kv.OK)
+		r.insist(check.BalanceRests, router.Everywhere, store.SetEvictionOp(eviction.Setting{Policy: policy}, eviction.AllParts), store.OK)
 	}
 
 	d.store(partitions, roomyFill)
@@ -97,7 +97,7 @@ func (d *drill) store(partitions []int, percent int) {
 	value := make([]byte, max(r.plan.Limits.Memory*percent/100/len(partitions)/valuesPerPartition-recordBytes, 0))
 	for i := range valuesPerPartition {
 		for _, p := range partitions {
-			r.ask(p, kv.Op{Kind: kv.Put, Key: fmt.Appendf(nil, "{%s}%d", r.keyIn(p), i), Value: value})
+			r.ask(p, store.Op{Kind: store.Put, Key: fmt.Appendf(nil, "{%s}%d", r.keyIn(p), i), Value: value})
 		}
 	}
 }

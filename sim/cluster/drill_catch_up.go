@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -64,7 +64,7 @@ func (c *busyCatchUp) leaveFollowerBehind() {
 	c.run.checkProgress()
 	write := func(values int) {
 		for i := range values {
-			c.do(kv.Op{Kind: kv.Put, Key: c.key(fmt.Sprint(i)), Value: make([]byte, catchUpValueBytes)})
+			c.do(store.Op{Kind: store.Put, Key: c.key(fmt.Sprint(i)), Value: make([]byte, catchUpValueBytes)})
 		}
 	}
 	write(catchUpValues)
@@ -83,7 +83,7 @@ func (c *busyCatchUp) leaveFollowerBehind() {
 
 func (c *busyCatchUp) keepWriting() {
 	if c.writePause > 0 {
-		c.submit(c.run.clients[1], c.newRequest(kv.Op{Kind: kv.Put, Key: c.key("short"), Value: []byte("x")}))
+		c.submit(c.run.clients[1], c.newRequest(store.Op{Kind: store.Put, Key: c.key("short"), Value: []byte("x")}))
 		c.run.world.After(c.writePause, c.keepWriting)
 	}
 }

@@ -3,7 +3,7 @@ package cluster
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -25,10 +25,10 @@ func (d *drill) killClients() {
 	}
 	const kills = 4 // what they leave behind exceeds the working memory
 	chance, victim, value := d.run.plan.Seed.Stream("dead clients"), d.run.clients[0], make([]byte, deadClientBytes)
-	push, pop := kv.DoOp([][]byte{[]byte("LPUSH"), d.key("queue"), value}), d.op("RPOP $queue")
-	doomed, limit := push, kv.AbandonedPiecesTime+sweepTime
+	push, pop := store.DoOp([][]byte{[]byte("LPUSH"), d.key("queue"), value}), d.op("RPOP $queue")
+	doomed, limit := push, store.AbandonedPiecesTime+sweepTime
 	if chance.Chance(0.5) {
-		doomed, limit = pop, kv.AbandonedRepliesTime+sweepTime
+		doomed, limit = pop, store.AbandonedRepliesTime+sweepTime
 	}
 	transferred := 0
 	d.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
@@ -52,12 +52,12 @@ func (d *drill) killClients() {
 
 // succeedWithin makes the second client repeat a command until it succeeds. A pop that has no memory for its reply fails
 // without effect.
-func (d *drill) succeedWithin(limit time.Duration, op kv.Op) {
+func (d *drill) succeedWithin(limit time.Duration, op store.Op) {
 	for deadline := d.run.world.Now() + limit; !d.ended && !d.run.over(); d.sleep(time.Second) {
 		q := d.newRequest(op)
 		d.submit(d.run.clients[1], q)
 		d.run.waitFor(func() bool { return q.done }, max(deadline-d.run.world.Now(), promptly))
-		if q.done && q.Err == nil && q.Results[0].Code == kv.OK {
+		if q.done && q.Err == nil && q.Results[0].Code == store.OK {
 			return
 		}
 		d.require(d.run.world.Now() < deadline, check.DeadClients,

@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -17,7 +17,7 @@ func TestDeadClientsAreNoticed(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := newRun(plan.Draw(scenario, 1))
-	r.level = kv.MemoryLevel - 1
+	r.level = store.MemoryLevel - 1
 	if found := r.execute(nil).Violations; len(found) == 0 || found[0].Check != check.DeadClients {
 		t.Errorf("want a violation of %s, got %v", check.DeadClients, found)
 	}

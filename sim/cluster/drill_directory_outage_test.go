@@ -3,8 +3,8 @@ package cluster
 import (
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -28,7 +28,7 @@ disk: {sync: 2ms}
 	defer r.world.Close()
 	r.heal()
 	r.checkSettled()
-	lockAll := &router.Call{Ops: []kv.Op{enableNotifications}, Partition: router.Everywhere, Timeout: usualTimeout, Done: func(*router.Call) {}}
+	lockAll := &router.Call{Ops: []store.Op{enableNotifications}, Partition: router.Everywhere, Timeout: usualTimeout, Done: func(*router.Call) {}}
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{lockAll}})
 	if !r.waitFor(func() bool { return r.monitor.rounds.Locked(1) }, healLimit) {
 		t.Fatal("the round did not lock partition 1")

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -45,20 +45,22 @@ func (r *run) checkExpiryDrills() {
 // putExpiring stores keys with the value 5, in as few commands as possible. The keys are numbered from 0.
 func (d *drill) putExpiring(keys int, ttl time.Duration) {
 	const perCommand = 1000
-	var ops []kv.Op
+	var ops []store.Op
 	for i := range keys {
-		ops = append(ops, kv.Op{Kind: kv.PutExpiring, Key: d.key(strconv.Itoa(i)), Value: []byte("5"), TTL: ttl.Milliseconds()})
+		ops = append(ops, store.Op{Kind: store.PutExpiring, Key: d.key(strconv.Itoa(i)), Value: []byte("5"), TTL: ttl.Milliseconds()})
 	}
 	for some := range slices.Chunk(ops, perCommand) {
 		for _, r := range d.do(some...) {
-			d.expect(r.Code == kv.OK, check.Progress, "storing %d keys was refused: %v", keys, r.Code)
+			d.expect(r.Code == store.OK, check.Progress, "storing %d keys was refused: %v", keys, r.Code)
 		}
 	}
-	d.cleanup = append(d.cleanup, func() { d.do(kv.Op{Kind: kv.Delete, Key: d.key("0")}) })
+	d.cleanup = append(d.cleanup, func() { d.do(store.Op{Kind: store.Delete, Key: d.key("0")}) })
 }
 
 // exists reads whether the first key is present.
-func (d *drill) exists() bool { return d.do(kv.Op{Kind: kv.Exists, Key: d.key("0")})[0].Number == 1 }
+func (d *drill) exists() bool {
+	return d.do(store.Op{Kind: store.Exists, Key: d.key("0")})[0].Number == 1
+}
 
 // stored returns how many keys take memory, expired or not.
 func (d *drill) stored() int64 { return int64(d.run.monitor.newest[d.group()].Summary().Items) }
@@ -80,15 +82,15 @@ func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func
 
 // readWhenDue checks that every kind of read misses an expired key, although no log entry has expired it yet.
 func (d *drill) readWhenDue() {
-	key, before := d.key("0"), d.run.peek(d.partition, kv.Op{Kind: kv.Size}).Number // in database 0
+	key, before := d.key("0"), d.run.peek(d.partition, store.Op{Kind: store.Size}).Number // in database 0
 	for _, c := range []struct {
-		read   kv.Op
-		misses func(kv.Result) bool
+		read   store.Op
+		misses func(store.Result) bool
 	}{
-		{kv.Op{Kind: kv.Size}, func(r kv.Result) bool { return r.Number == before }},
-		{kv.Op{Kind: kv.Scan, Key: key, End: d.key("~")}, func(r kv.Result) bool { return len(r.Keys) == 0 }},
-		{kv.Op{Kind: kv.Length, Key: key}, func(r kv.Result) bool { return r.Number == 0 }},
-		{d.op("PTTL $0"), func(r kv.Result) bool { return string(r.Value) == ":-2\r\n" }},
+		{store.Op{Kind: store.Size}, func(r store.Result) bool { return r.Number == before }},
+		{store.Op{Kind: store.Scan, Key: key, End: d.key("~")}, func(r store.Result) bool { return len(r.Keys) == 0 }},
+		{store.Op{Kind: store.Length, Key: key}, func(r store.Result) bool { return r.Number == 0 }},
+		{d.op("PTTL $0"), func(r store.Result) bool { return string(r.Value) == ":-2\r\n" }},
 	} {
 		d.putExpiring(1, shortTTL)
 		d.sleep(shortTTL + 2*time.Millisecond)
@@ -102,9 +104,9 @@ func (d *drill) writeWhenDue() {
 	d.sleep(shortTTL + 2*time.Millisecond)
 	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(manyKeys/2 - fromEnd)) } // no single entry removes this many keys
 	results := d.do(
-		kv.Op{Kind: kv.Add, Key: key(1), Delta: 1},
-		kv.Op{Kind: kv.Put, Key: key(2), Value: []byte("new"), If: kv.IfAbsent, KeepTTL: true},
-		kv.Op{Kind: kv.Delete, Key: key(2)}, kv.Op{Kind: kv.Delete, Key: key(3)},
+		store.Op{Kind: store.Add, Key: key(1), Delta: 1},
+		store.Op{Kind: store.Put, Key: key(2), Value: []byte("new"), If: store.IfAbsent, KeepTTL: true},
+		store.Op{Kind: store.Delete, Key: key(2)}, store.Op{Kind: store.Delete, Key: key(3)},
 	)
 	var told []int64
 	for _, r := range results {
@@ -129,7 +131,7 @@ func (d *drill) expireIdly() {
 	due, entries := d.run.world.Now()+ttl, d.run.monitor.consensus.Committed(d.group())
 	if followers := d.followers(); len(followers) > 0 && d.run.plan.Seed.Stream("idle leader").Chance(0.5) {
 		d.changeLeader(followers[0])
-		if d.group() == groupAt(0) && (d.run.partitions() > 1 || d.run.allPartitionsHave(kv.AvailabilityLevel)) {
+		if d.group() == groupAt(0) && (d.run.partitions() > 1 || d.run.allPartitionsHave(store.AvailabilityLevel)) {
 			entries += 2 // the new coordinator opens an epoch and releases the partition
 		}
 	}
@@ -140,7 +142,7 @@ func (d *drill) expireIdly() {
 	d.expect(d.stored() == before, check.ExpiredRemoved, "%d keys are still stored %v after they expired", d.stored()-before, expiryLag+promptly)
 	entries = d.run.monitor.consensus.Committed(d.group()) - entries
 	allowed := 4
-	if d.run.allPartitionsHave(kv.PacingLevel) {
+	if d.run.allPartitionsHave(store.PacingLevel) {
 		const keysPerEntry, otherEntries = 256, 3
 		allowed = max(allowed, keys/keysPerEntry+otherEntries)
 	}
@@ -215,12 +217,12 @@ func (d *drill) jumpAndReturn() {
 	}
 	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(veryManyKeys - fromEnd)) }
 	present := func() bool {
-		return len(d.run.peek(d.partition, kv.Op{Kind: kv.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
+		return len(d.run.peek(d.partition, store.Op{Kind: store.Scan, Key: key(10), End: key(0)}).Keys) > 0 || d.holds(strconv.Itoa(veryManyKeys-10))
 	}
 	d.run.makeSpace(loggedCopies, veryManyKeys, len(d.key("1000")))
 	d.putExpiring(veryManyKeys, longTTL)
 	undo, entries := d.shiftClocks(wrongBy, d.run.servers...), d.run.monitor.consensus.Committed(d.group())
-	d.submit(d.run.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
+	d.submit(d.run.clients[0], d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")}))
 	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
 	d.expect(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
 	undo()

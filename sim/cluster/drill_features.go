@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -20,16 +20,16 @@ const pollPause = 250 * time.Millisecond
 
 // ask makes a client run one operation, and waits for the result. The result is zero if the call fails, which can
 // happen if sessions are short. The partition is used only for an operation without a key.
-func (r *run) ask(partition int, op kv.Op) kv.Result {
-	results := r.call(&router.Call{Ops: []kv.Op{op}, Partition: partition})
+func (r *run) ask(partition int, op store.Op) store.Result {
+	results := r.call(&router.Call{Ops: []store.Op{op}, Partition: partition})
 	if len(results) == 0 {
-		return kv.Result{}
+		return store.Result{}
 	}
 	return results[0]
 }
 
 // call submits a call through a client, and waits for its results.
-func (r *run) call(c *router.Call) []kv.Result {
+func (r *run) call(c *router.Call) []store.Result {
 	done := false
 	c.Timeout, c.Done = healLimit, func(*router.Call) { done = true }
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{c}})
@@ -50,7 +50,7 @@ func (r *run) eventually(limit time.Duration, holds func() bool) bool {
 
 // insist repeats an operation until its result has the given code, and fails the given check if that does not happen in
 // time.
-func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
+func (r *run) insist(rule string, partition int, op store.Op, code store.Code) {
 	if !r.eventually(healLimit, func() bool { return r.ask(partition, op).Code == code }) {
 		r.failf(rule, "%v did not return %v for a %v within %v", groupAt(partition), code, op.Kind, healLimit)
 	}
@@ -59,26 +59,26 @@ func (r *run) insist(rule string, partition int, op kv.Op, code kv.Code) {
 // clearStores deletes all keys.
 func (r *run) clearStores(rule string) {
 	for p := range r.partitions() {
-		r.insist(rule, p, kv.Op{Kind: kv.Clear}, kv.OK)
+		r.insist(rule, p, store.Op{Kind: store.Clear}, store.OK)
 	}
 }
 
 // peek reads directly from the replica that is furthest ahead, without affecting the cluster. It finds nothing while
 // that replica is in the middle of an entry, while a round has locked the key, or if the key has moved.
-func (r *run) peek(partition int, op kv.Op) kv.Result {
-	if store := r.monitor.newest[groupAt(partition)]; store != nil && r.monitor.midEntry[groupAt(partition)] != store {
-		if reply, _ := kv.DecodeReply(store.Read(kv.Command{Ops: []kv.Op{op}}.AppendTo(nil), 0)); reply.Verdict != kv.Locked && reply.Verdict != kv.Misplaced {
+func (r *run) peek(partition int, op store.Op) store.Result {
+	if state := r.monitor.newest[groupAt(partition)]; state != nil && r.monitor.midEntry[groupAt(partition)] != state {
+		if reply, _ := store.DecodeReply(state.Read(store.Command{Ops: []store.Op{op}}.AppendTo(nil), 0)); reply.Verdict != store.Locked && reply.Verdict != store.Misplaced {
 			return reply.Results[0]
 		}
 	}
-	return kv.Result{}
+	return store.Result{}
 }
 
 // checkWaitersServed checks that the blocking pops left over from the faults get any available elements, and that they
 // time out. It cancels the pops without a timeout.
 func (r *run) checkWaitersServed() {
 	hasElements := func(key string) bool {
-		exists := r.peek(r.locate([]byte(key)), kv.Op{Kind: kv.Exists, Key: []byte(key)})
+		exists := r.peek(r.locate([]byte(key)), store.Op{Kind: store.Exists, Key: []byte(key)})
 		return exists.Type != 0 || exists.Code == 0 // a locked key may have elements although peek finds none
 	}
 	canGoOn := func(e *operation) bool {
@@ -124,16 +124,16 @@ func (r *run) checkMemoryLimit() {
 	r.makeSpace(snapshotCopies, 1, limit+r.replyBytes()) // short commands create the value, and sessions still hold replies
 	for p := range r.partitions() {
 		key := r.keyIn(p)
-		grow := kv.Op{Kind: kv.Append, Key: key}
-		fill := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit - 1), Value: []byte("x")} // the key's overhead exceeds the limit
-		half := kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(limit / 2), Value: key}
-		r.insist(check.MemoryLimited, p, grow, kv.OK)
-		r.insist(check.MemoryLimited, p, half, kv.OK)
-		r.insist(check.MemoryLimited, p, fill, kv.OK) // an earlier refusal may have come from another partition's outdated memory report
-		r.insist(check.MemoryLimited, p, fill, kv.OutOfMemory)
+		grow := store.Op{Kind: store.Append, Key: key}
+		fill := store.Op{Kind: store.Overwrite, Key: key, Offset: int64(limit - 1), Value: []byte("x")} // the key's overhead exceeds the limit
+		half := store.Op{Kind: store.Overwrite, Key: key, Offset: int64(limit / 2), Value: key}
+		r.insist(check.MemoryLimited, p, grow, store.OK)
+		r.insist(check.MemoryLimited, p, half, store.OK)
+		r.insist(check.MemoryLimited, p, fill, store.OK) // an earlier refusal may have come from another partition's outdated memory report
+		r.insist(check.MemoryLimited, p, fill, store.OutOfMemory)
 		r.writeToFullMemory(p)
-		r.insist(check.MemoryLimited, p, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
-		r.insist(check.MemoryLimited, p, grow, kv.OK)
+		r.insist(check.MemoryLimited, p, store.Op{Kind: store.Delete, Key: key}, store.OK)
+		r.insist(check.MemoryLimited, p, grow, store.OK)
 	}
 }
 
@@ -141,25 +141,25 @@ func (r *run) checkMemoryLimit() {
 func (r *run) writeToFullMemory(partition int) {
 	key := []byte("{" + string(r.keyIn(partition)) + "}more")
 	for _, w := range r.usableWays() {
-		want := kv.OutOfMemory
+		want := store.OutOfMemory
 		if w.passesMemoryLimit {
-			want = kv.OK
+			want = store.OK
 		}
-		got := kv.Code(0)
+		got := store.Code(0)
 		answered := func() bool {
 			if results := r.call(r.write(w, key, 1)); len(results) > 0 {
 				got = outcomeOf(results)
 			}
-			return got != 0 && got != kv.DiskFull
+			return got != 0 && got != store.DiskFull
 		}
 		// A small volume may refuse the write first. A script that is uploaded in pieces is refused with its first piece.
 		if !r.eventually(healLimit, answered) || r.over() {
 			return
 		}
-		if got != want && !(got == kv.OutOfMemory && r.plan.Limits.Message > 0) {
+		if got != want && !(got == store.OutOfMemory && r.plan.Limits.Message > 0) {
 			r.failf(check.MemoryLimited, "%s returned %v instead of %v while the memory of %v was full", w.name, got, want, groupAt(partition))
 		}
-		r.insist(check.MemoryLimited, partition, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+		r.insist(check.MemoryLimited, partition, store.Op{Kind: store.Delete, Key: key}, store.OK)
 	}
 }
 
@@ -193,7 +193,7 @@ func (r *run) checkExpiredRemoved() {
 	putInEach := func(ttl time.Duration) {
 		for p := range r.partitions() {
 			for _, db := range r.databases() {
-				r.insist(check.ExpiredRemoved, p, kv.Op{Kind: kv.PutExpiring, DB: db, Key: r.keyIn(p), TTL: ttl.Milliseconds()}, kv.OK)
+				r.insist(check.ExpiredRemoved, p, store.Op{Kind: store.PutExpiring, DB: db, Key: r.keyIn(p), TTL: ttl.Milliseconds()}, store.OK)
 			}
 		}
 	}
@@ -201,8 +201,8 @@ func (r *run) checkExpiredRemoved() {
 	limit := healLimit + 2*r.clockError()
 	for p := range r.partitions() {
 		mayHaveExpiring := func(db uint8) bool {
-			size := r.peek(p, kv.Op{Kind: kv.Size, DB: db})
-			return size.Code != kv.OK || size.Expiring > 0
+			size := r.peek(p, store.Op{Kind: store.Size, DB: db})
+			return size.Code != store.OK || size.Expiring > 0
 		}
 		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), mayHaveExpiring) }) {
 			continue
@@ -257,7 +257,7 @@ func (r *run) checkWaitersInOrder() {
 	}
 	for i := range 2 * lineLength {
 		element, parked := fmt.Sprint("element-", i), l.join()
-		if r.ask(0, doOp("RPUSH", l.key, element)).Code != kv.OK {
+		if r.ask(0, doOp("RPUSH", l.key, element)).Code != store.OK {
 			return
 		}
 		taker := func() int {
@@ -285,7 +285,7 @@ func (r *run) checkWaitersInOrder() {
 func (l *line) join() (parked func() bool) {
 	r, i, is := l.run, len(l.waiters), false
 	c := &router.Call{
-		Ops: []kv.Op{doOp("BLPOP", l.key, "0")}, Block: true, Timeout: healLimit,
+		Ops: []store.Op{doOp("BLPOP", l.key, "0")}, Block: true, Timeout: healLimit,
 		Parked: func() { is = true }, Done: func(*router.Call) { is = true },
 	}
 	l.waiters = append(l.waiters, c)

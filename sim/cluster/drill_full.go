@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -24,7 +24,7 @@ type fullCluster struct {
 	capacity int    // the memory limit, or the size of a volume
 	prefix   string // of all keys
 	tried    int    // the number of keys tried
-	stored   []kv.Op
+	stored   []store.Op
 	fullest  int  // what the fullest server needed when the cluster was full
 	stopped  bool // the writer and the faults have ended
 	// blockedBefore is the number of writes that had waited for disk space when the drill began.
@@ -62,7 +62,7 @@ func onFullCluster(prefix string, play func(*fullCluster)) func(*drill) {
 		f.stopped = true
 		for _, put := range f.stored {
 			if !d.ended {
-				found := func() bool { return len(d.run.ask(0, kv.Op{Kind: kv.Get, Key: put.Key}).Value) == len(put.Value) }
+				found := func() bool { return len(d.run.ask(0, store.Op{Kind: store.Get, Key: put.Key}).Value) == len(put.Value) }
 				d.require(d.run.eventually(healLimit, found), check.Linearizability, "the key %s has lost its value", put.Key)
 			}
 		}
@@ -74,11 +74,11 @@ func onFullCluster(prefix string, play func(*fullCluster)) func(*drill) {
 	}
 }
 
-func (f *fullCluster) newPut() kv.Op {
+func (f *fullCluster) newPut() store.Op {
 	f.tried++
 	least, most := f.capacity/mostValues, f.capacity/fewestValues
 	key := fmt.Appendf(nil, "%s%d", f.prefix, f.tried)
-	return kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, least+f.chance.IntN(most-least+1))}
+	return store.Op{Kind: store.Put, Key: key, Value: make([]byte, least+f.chance.IntN(most-least+1))}
 }
 
 // fill writes until a key is refused twice, with time for a compaction in between.
@@ -86,14 +86,14 @@ func (f *fullCluster) fill() {
 	for full := false; !full && !f.run.over() && f.require(f.tried < 2*mostValues, f.rule, "the cluster does not get full"); {
 		put := f.newPut()
 		code := f.run.ask(0, put).Code
-		if code != kv.OK {
+		if code != store.OK {
 			f.sleep(3 * time.Second)
 			code = f.run.ask(0, put).Code
 		}
-		if code == kv.OK {
+		if code == store.OK {
 			f.stored = append(f.stored, put)
 		}
-		full = code == kv.OutOfMemory || code == kv.DiskFull
+		full = code == store.OutOfMemory || code == store.DiskFull
 		f.sleep(writePause)
 	}
 	for _, n := range f.run.servers {
@@ -122,8 +122,8 @@ func (f *fullCluster) keepWriting(greedy bool) {
 	if greedy {
 		put = f.newPut()
 	}
-	f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{{Ops: []kv.Op{put}, Timeout: refusalTimeout, Done: func(c *router.Call) {
-		if greedy && !f.stopped && c.Err == nil && c.Results[0].Code == kv.OK {
+	f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{{Ops: []store.Op{put}, Timeout: refusalTimeout, Done: func(c *router.Call) {
+		if greedy && !f.stopped && c.Err == nil && c.Results[0].Code == store.OK {
 			f.stored = append(f.stored, put)
 		}
 		f.run.world.After(writePause, func() { f.keepWriting(greedy) })
@@ -208,7 +208,7 @@ func (f *fullCluster) grow() {
 		f.require(settled, check.MovesEnd, "%v; %v", work, f.run.monitor.waits)
 	}
 	for p := 0; p < f.run.partitions() && f.relievesAll() && !f.ended; p++ {
-		accepts := func() bool { return f.run.ask(p, kv.Op{Kind: kv.Put, Key: f.run.keyIn(p)}).Code == kv.OK }
+		accepts := func() bool { return f.run.ask(p, store.Op{Kind: store.Put, Key: f.run.keyIn(p)}).Code == store.OK }
 		f.require(f.run.eventually(settleLimit, accepts), f.rule, "%v still refuses writes; %v", groupAt(p), f.run.monitor.waits)
 	}
 }

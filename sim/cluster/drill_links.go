@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -114,7 +114,7 @@ func (t *transfer) writeShort() {
 	if t.finished {
 		return
 	}
-	q, began := t.newCall(kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "short-", len(t.shortWrites)), Value: []byte("x")}), t.run.world.Now()
+	q, began := t.newCall(store.Op{Kind: store.Put, Key: fmt.Append(nil, "short-", len(t.shortWrites)), Value: []byte("x")}), t.run.world.Now()
 	q.Done = func(*router.Call) {
 		q.done, t.longestWait = true, max(t.longestWait, t.run.world.Now()-began)
 		t.run.world.After(shortWritePause, t.writeShort)
@@ -124,7 +124,7 @@ func (t *transfer) writeShort() {
 }
 
 // newCall returns a request with the default timeout.
-func (t *transfer) newCall(ops ...kv.Op) *request {
+func (t *transfer) newCall(ops ...store.Op) *request {
 	q := t.newRequest(ops...)
 	q.Timeout = 0
 	return q
@@ -142,7 +142,7 @@ func pipelined(connections int, requests []*request) []*request {
 func (t *transfer) writes(size int) (requests []*request) {
 	value := make([]byte, size)
 	for t.values = 0; t.values < t.bytes/size; t.values++ {
-		requests = append(requests, t.newCall(kv.Op{Kind: kv.Put, Key: valueKey(t.values), Value: value}))
+		requests = append(requests, t.newCall(store.Op{Kind: store.Put, Key: valueKey(t.values), Value: value}))
 	}
 	return requests
 }
@@ -280,7 +280,7 @@ func (t *transfer) readSlowly() {
 	t.awaitReplicas()
 	var reads []*request
 	for i := range t.values {
-		reads = append(reads, t.newCall(kv.Op{Kind: kv.Get, Key: valueKey(i)}))
+		reads = append(reads, t.newCall(store.Op{Kind: store.Get, Key: valueKey(i)}))
 	}
 	t.slowDown(t.run.clients[0].Node)
 	t.complete(reads)

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -140,7 +140,7 @@ func (d *drill) diverge() {
 	}
 	victim, faults := voters[d.run.plan.Seed.Stream("diverging replica").IntN(len(voters))], &d.run.monitor.storeFaults
 	faults.corrupt = replicaID{d.group(), victim}
-	d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: []byte(soundValue)})
+	d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte(soundValue)})
 	lastRunning, last := d.run.world.Now(), int(faults.corruptedAt)+documentedEntries
 	for now := lastRunning; d.run.monitor.consensus.Committed(d.group()) < last && !d.ended && !d.run.over(); now = d.run.world.Now() {
 		if d.stopped(victim) {
@@ -155,7 +155,7 @@ func (d *drill) diverge() {
 		d.require(n == victim || !d.stopped(n), check.DivergedStop, "the replica on node %v stopped, but the replica that diverged is on node %v", n, victim)
 	}
 	d.run.monitor.protocol.ReplicaRemoved(d.group(), check.Node(victim))
-	got := d.do(kv.Op{Kind: kv.Get, Key: d.key("a")})[0].Value
+	got := d.do(store.Op{Kind: store.Get, Key: d.key("a")})[0].Value
 	if d.require(string(got) == soundValue, check.DivergedStop, "a read returned %q after the diverged replica stopped", got) && d.run.elastic() {
 		d.replaceStopped(victim, lastRunning)
 	}
@@ -208,15 +208,15 @@ func (d *drill) panicInCommand() {
 	move, before, after := d.op("LMOVE $a $poisoned LEFT LEFT"), d.op("RPUSH $b before"), d.op("RPUSH $b after")
 	d.do(d.op("RPUSH $a first second"))
 	for _, c := range []struct {
-		ops  []kv.Op
+		ops  []store.Op
 		move int
 	}{
-		{[]kv.Op{move}, 0},
-		{[]kv.Op{before, move, after}, 1},
-		{[]kv.Op{{Kind: kv.Begin, Key: d.key("a")}, move}, 1},
+		{[]store.Op{move}, 0},
+		{[]store.Op{before, move, after}, 1},
+		{[]store.Op{{Kind: store.Begin, Key: d.key("a")}, move}, 1},
 	} {
 		code := d.do(c.ops...)[c.move].Code
-		d.require(code == kv.Internal, check.PanicsUndone, "a command that panicked returned %v", code)
+		d.require(code == store.Internal, check.PanicsUndone, "a command that panicked returned %v", code)
 		left := d.do(d.op("LLEN $a"))[0].Value
 		d.require(string(left) == ":2\r\n" && !d.holds("poisoned"), check.PanicsUndone, "the changes of a command that panicked were not undone")
 	}
@@ -232,41 +232,41 @@ func (d *drill) logEarlyCommands() {
 		return
 	}
 	d.run.monitor.storeFaults.logsEarly = true
-	send := func(body []byte, read bool) kv.Verdict {
+	send := func(body []byte, read bool) store.Verdict {
 		var response message.Response
 		d.run.eventually(healLimit, func() bool {
 			response, _ = d.call(peerOf(d.leader(), d.partition), message.Request{Body: body, Read: read}).(message.Response)
 			return response.Outcome == message.Done
 		})
-		reply, _ := kv.DecodeReply(response.Body)
+		reply, _ := store.DecodeReply(response.Body)
 		return reply.Verdict
 	}
-	first := d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("a")})
+	first := d.newRequest(store.Op{Kind: store.Delete, Key: d.key("a")})
 	d.submit(d.run.clients[0], first)
 	d.await(first)
-	session := kv.Session{ID: 1, Born: first.Stamp}
-	remove := kv.Op{Kind: kv.Delete, Key: d.key("a")}
-	for level := uint64(kv.FirstLevel); level <= kv.Level; level++ {
-		send(kv.RaiseCommand(level), false)
-		send(kv.RaiseCommand(kv.FirstLevel), false) // a late copy must not lower the level
-		unknown := send(kv.RaiseCommand(kv.Level+1), false)
-		d.require(unknown == kv.Invalid, check.LevelsKept, "a store that is raised to a level its binary lacks answers %v", unknown)
+	session := store.Session{ID: 1, Born: first.Stamp}
+	remove := store.Op{Kind: store.Delete, Key: d.key("a")}
+	for level := uint64(store.FirstLevel); level <= store.Level; level++ {
+		send(store.RaiseCommand(level), false)
+		send(store.RaiseCommand(store.FirstLevel), false) // a late copy must not lower the level
+		unknown := send(store.RaiseCommand(store.Level+1), false)
+		d.require(unknown == store.Invalid, check.LevelsKept, "a store that is raised to a level its binary lacks answers %v", unknown)
 		for _, c := range []struct {
 			name    string
 			level   uint64
-			command kv.Command
+			command store.Command
 		}{
-			{"a deletion", kv.FirstLevel, kv.Command{Ops: []kv.Op{remove}}},
-			{"RPUSH", kv.TypesLevel, kv.Command{Ops: []kv.Op{d.op("RPUSH $b x")}}},
-			{"LLEN", kv.TypesLevel, kv.Command{Ops: []kv.Op{d.op("LLEN $b")}}},
-			{"a write with a TTL", kv.TypesLevel, kv.Command{Ops: []kv.Op{{Kind: kv.PutExpiring, Key: d.key("a"), TTL: 60_000}}}},
-			{"a command in parts", kv.TypesLevel, kv.Command{Ops: []kv.Op{remove, remove}, Parts: []uint8{1, 1}}},
-			{"a deletion in database 1", kv.ApplicationLevel, kv.Command{Ops: []kv.Op{{Kind: kv.Delete, DB: 1, Key: d.key("a")}}}},
-			{"a large command", kv.LargeLevel, kv.Command{Ops: slices.Repeat([]kv.Op{remove}, kv.MaxOps+1), Large: true}},
+			{"a deletion", store.FirstLevel, store.Command{Ops: []store.Op{remove}}},
+			{"RPUSH", store.TypesLevel, store.Command{Ops: []store.Op{d.op("RPUSH $b x")}}},
+			{"LLEN", store.TypesLevel, store.Command{Ops: []store.Op{d.op("LLEN $b")}}},
+			{"a write with a TTL", store.TypesLevel, store.Command{Ops: []store.Op{{Kind: store.PutExpiring, Key: d.key("a"), TTL: 60_000}}}},
+			{"a command in parts", store.TypesLevel, store.Command{Ops: []store.Op{remove, remove}, Parts: []uint8{1, 1}}},
+			{"a deletion in database 1", store.ApplicationLevel, store.Command{Ops: []store.Op{{Kind: store.Delete, DB: 1, Key: d.key("a")}}}},
+			{"a large command", store.LargeLevel, store.Command{Ops: slices.Repeat([]store.Op{remove}, store.MaxOps+1), Large: true}},
 		} {
-			want := kv.Applied
+			want := store.Applied
 			if c.level > level {
-				want = kv.Invalid
+				want = store.Invalid
 			}
 			session.Serial++
 			c.command.Session = session
@@ -280,20 +280,20 @@ func (d *drill) logEarlyCommands() {
 // return the whole value, from before that write.
 func (d *drill) readLongReplies() {
 	const reads = 100
-	size := kv.MaxReplyBytes/(reads-5) + 1
-	d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: make([]byte, size)})
+	size := store.MaxReplyBytes/(reads-5) + 1
+	d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: make([]byte, size)})
 	var requests []*request
 	for range reads {
-		requests = append(requests, d.newRequest(kv.Op{Kind: kv.Get, Key: d.key("a")}))
+		requests = append(requests, d.newRequest(store.Op{Kind: store.Get, Key: d.key("a")}))
 	}
-	requests = append(requests, d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("a")}))
+	requests = append(requests, d.newRequest(store.Op{Kind: store.Delete, Key: d.key("a")}))
 	for _, q := range requests {
 		q.Stream, q.Pipelined = 1, true
 	}
 	d.submit(d.run.clients[0], requests...)
 	for i, q := range requests[:reads] {
 		result := d.await(q)[0]
-		d.require(result.Code != kv.Absent, check.StreamOrder, "read %d of a pipeline saw a later deletion", i+1)
+		d.require(result.Code != store.Absent, check.StreamOrder, "read %d of a pipeline saw a later deletion", i+1)
 		d.require(len(result.Value) == size, check.TriedToTheEnd, "read %d of a pipeline returned %v, although its reply fits by itself", i+1, result.Code)
 	}
 	d.await(requests[reads])
@@ -379,7 +379,7 @@ func (d *drill) restartOften() {
 		d.run.world.Crash(n)
 		d.run.boot(n)
 		for range 8 {
-			d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: make([]byte, generation/24)})
+			d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: make([]byte, generation/24)})
 			d.sleep(slowSync)
 		}
 		for _, log := range d.run.disks[n].Logs() {

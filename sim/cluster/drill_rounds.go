@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -47,22 +47,22 @@ func (r *run) roundDrills() []step {
 }
 
 // counter returns an operation on the drill's counter in a partition.
-func (d *drill) counter(kind kv.Kind, partition int) kv.Op {
+func (d *drill) counter(kind store.Kind, partition int) store.Op {
 	for i := 0; ; i++ {
 		if key := fmt.Appendf(nil, "%s %d", d.name, i); d.run.locate(key) == partition {
-			if kind == kv.Add {
-				return kv.Op{Kind: kind, Key: key, Delta: 1}
+			if kind == store.Add {
+				return store.Op{Kind: kind, Key: key, Delta: 1}
 			}
-			return kv.Op{Kind: kind, Key: key}
+			return store.Op{Kind: kind, Key: key}
 		}
 	}
 }
 
 // increment submits a call that adds one to the counters of some partitions.
 func (d *drill) increment(by actors.Ref, partitions ...int) *request {
-	var ops []kv.Op
+	var ops []store.Op
 	for _, p := range partitions {
-		ops = append(ops, d.counter(kv.Add, p))
+		ops = append(ops, d.counter(store.Add, p))
 	}
 	q := d.newRequest(ops...)
 	d.submit(by, q)
@@ -106,7 +106,7 @@ func (d *drill) writeBetweenRounds() {
 // popRandomMember pops a member of a set in a round. The real run must remove the member that the dry run has returned.
 func (d *drill) popRandomMember() {
 	other := (d.partition + 1) % d.run.partitions()
-	results := d.do(d.op("SADD $set a b c d e f g h"), d.op("SPOP $set"), d.counter(kv.Add, other))
+	results := d.do(d.op("SADD $set a b c d e f g h"), d.op("SPOP $set"), d.counter(store.Add, other))
 	popped := strings.TrimSpace(strings.TrimPrefix(string(results[1].Value), "$1"))
 	left := d.do(d.op("SISMEMBER $set " + cmp.Or(popped, "none")))
 	d.expect(string(left[0].Value) == ":0\r\n", check.StepsAtomic, "SPOP returned %q, which is still a member", popped)
@@ -116,9 +116,9 @@ func (d *drill) popRandomMember() {
 func (d *drill) persistUnderLock() {
 	const ttl = 150 * time.Millisecond
 	d.follow(0)
-	key := d.counter(kv.Get, 1).Key
-	d.do(kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("1"), TTL: ttl.Milliseconds()})
-	q := d.newRequest(kv.DoOp([][]byte{[]byte("PERSIST"), key}), d.counter(kv.Add, 0))
+	key := d.counter(store.Get, 1).Key
+	d.do(store.Op{Kind: store.PutExpiring, Key: key, Value: []byte("1"), TTL: ttl.Milliseconds()})
+	q := d.newRequest(store.DoOp([][]byte{[]byte("PERSIST"), key}), d.counter(store.Add, 0))
 	d.submit(d.run.clients[0], q)
 	d.run.waitFor(func() bool { return q.done || d.run.monitor.rounds.Decided(1) }, healLimit)
 	coordinator := d.leader()
@@ -126,7 +126,7 @@ func (d *drill) persistUnderLock() {
 	d.sleep(2 * ttl)
 	d.run.world.Resume(coordinator)
 	persisted := string(d.await(q)[0].Value) == ":1\r\n" // false if the key had already expired by the coordinator's clock
-	present := d.do(d.counter(kv.Get, 1))[0].Code == kv.OK
+	present := d.do(d.counter(store.Get, 1))[0].Code == store.OK
 	d.expect(present || !persisted, check.LocksKept, "the key has expired although PERSIST had removed its TTL")
 }
 
@@ -148,7 +148,7 @@ func (d *drill) crashCoordinator(afterDecision bool) {
 	d.crashAll(down, alive)
 	released := d.run.waitFor(func() bool { return !rounds.Locked(0) && !rounds.Locked(other) }, failoverLimit)
 	d.expect(released, check.LocksReleased, "keys are still locked %v after the election", failoverLimit)
-	counts := d.do(d.counter(kv.Get, 0), d.counter(kv.Get, other))
+	counts := d.do(d.counter(store.Get, 0), d.counter(store.Get, other))
 	first, second := string(counts[0].Value), string(counts[1].Value)
 	d.expect(first == second && (first == "2" || !afterDecision), check.StepsAtomic, "the two counters are %q and %q", first, second)
 }

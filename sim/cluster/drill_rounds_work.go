@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
 )
@@ -24,12 +24,12 @@ var roundWorkDrills = []step{
 
 // keyAt returns a key of the drill in a partition.
 func (d *drill) keyAt(partition int, name string) string {
-	return fmt.Sprintf("{%s}%s", d.counter(kv.Get, partition).Key, name)
+	return fmt.Sprintf("{%s}%s", d.counter(store.Get, partition).Key, name)
 }
 
 // evalOp returns the operation that runs a Lua script on some keys.
-func evalOp(text string, keys ...string) kv.Op {
-	return kv.NewScript([]byte(text)).Op(doOp(keys...).Args, len(keys), false)
+func evalOp(text string, keys ...string) store.Op {
+	return store.NewScript([]byte(text)).Op(doOp(keys...).Args, len(keys), false)
 }
 
 // findPartition returns the first partition other than 0 for which fits is true. It reports false if there is none.
@@ -59,14 +59,14 @@ func (d *drill) passSlowScripts() {
 	}
 	slowScript := evalOp("for i = 1, 13 do local _ = redis.call('GET', KEYS[1] .. i) end return redis.call('INCR', KEYS[2])",
 		d.keyAt(far, "read"), d.keyAt(0, "runs"))
-	timeOf := func(ops ...kv.Op) time.Duration {
+	timeOf := func(ops ...store.Op) time.Duration {
 		began := d.run.world.Now()
 		d.do(ops...)
 		return d.run.world.Now() - began
 	}
 	alone := timeOf(slowScript)
-	bystanders := [][]kv.Op{
-		{d.counter(kv.Add, 0), d.counter(kv.Add, far)},
+	bystanders := [][]store.Op{
+		{d.counter(store.Add, 0), d.counter(store.Add, far)},
 		{evalOp("return redis.call('EXISTS', KEYS[1], KEYS[2])", d.keyAt(0, "other"), d.keyAt(far, "other"))},
 	}
 	d.do(bystanders[1]...) // this loads the script's text into the coordinator
@@ -92,8 +92,8 @@ func (d *drill) passSlowScripts() {
 func (d *drill) failManyCommands() {
 	const failures = 30
 	list, text := d.keyAt(0, "list"), d.keyAt(1, "text")
-	d.do(doOp("RPUSH", list, "element"), kv.Op{Kind: kv.Put, Key: []byte(text)})
-	transaction := []kv.Op{{Kind: kv.Begin, Key: []byte(list)}}
+	d.do(doOp("RPUSH", list, "element"), store.Op{Kind: store.Put, Key: []byte(text)})
+	transaction := []store.Op{{Kind: store.Begin, Key: []byte(list)}}
 	for range failures {
 		transaction = append(transaction, doOp("LMOVE", list, text, "LEFT", "LEFT"))
 	}
@@ -117,10 +117,10 @@ func (d *drill) discardReplies() {
 	d.expect(string(result.Value) == ":1\r\n", check.Linearizability, "the script returned %v", result)
 }
 
-// correctedElsewhere returns a partition at [kv.CorrectionLevel] whose leader is not the coordinator's node.
+// correctedElsewhere returns a partition at [store.CorrectionLevel] whose leader is not the coordinator's node.
 func (d *drill) correctedElsewhere() (partition int, found bool) {
 	return d.findPartition(func(p int) bool {
-		return d.run.leaderOf(p) != d.run.leaderOf(0) && d.run.monitor.newest[groupAt(p)].Summary().Level >= kv.CorrectionLevel
+		return d.run.leaderOf(p) != d.run.leaderOf(0) && d.run.monitor.newest[groupAt(p)].Summary().Level >= store.CorrectionLevel
 	})
 }
 
@@ -133,11 +133,11 @@ func (d *drill) expireBetweenClocks() {
 	d.follow(behind)
 	d.shiftClocks(-5*time.Second, d.leader())
 	key, deadline := []byte(d.keyAt(behind, "key")), d.run.world.Clock(actors.NodeID(d.run.leaderOf(0))).Wall().Add(-promptly)
-	get := kv.Op{Kind: kv.Get, Key: key}
-	during := d.do(kv.Op{Kind: kv.PutExpiring, Key: key, ExpiresAt: deadline.UnixMilli()}, get, d.counter(kv.Add, 0))[1]
+	get := store.Op{Kind: store.Get, Key: key}
+	during := d.do(store.Op{Kind: store.PutExpiring, Key: key, ExpiresAt: deadline.UnixMilli()}, get, d.counter(store.Add, 0))[1]
 	after := d.do(get)[0]
-	d.expect(during.Code == kv.OK || after.Code == kv.Absent, check.ExpiredStayAbsent, "a key that a round has seen expire is present again")
-	d.do(kv.Op{Kind: kv.Delete, Key: key})
+	d.expect(during.Code == store.OK || after.Code == store.Absent, check.ExpiredStayAbsent, "a key that a round has seen expire is present again")
+	d.do(store.Op{Kind: store.Delete, Key: key})
 }
 
 // expireBesideStuckLock keeps the key with the earliest deadline locked, and checks that a later key is removed.
@@ -149,15 +149,15 @@ func (d *drill) expireBesideStuckLock() {
 	}
 	d.follow(stuck)
 	locked, rounds := d.keyAt(stuck, "locked"), d.run.monitor.rounds
-	d.do(kv.Op{Kind: kv.PutExpiring, Key: []byte(locked), TTL: ttl.Milliseconds()},
-		kv.Op{Kind: kv.PutExpiring, Key: []byte(d.keyAt(stuck, "free")), TTL: ttl.Milliseconds() + 1})
-	q := d.newRequest(doOp("PERSIST", locked), d.counter(kv.Add, 0))
+	d.do(store.Op{Kind: store.PutExpiring, Key: []byte(locked), TTL: ttl.Milliseconds()},
+		store.Op{Kind: store.PutExpiring, Key: []byte(d.keyAt(stuck, "free")), TTL: ttl.Milliseconds() + 1})
+	q := d.newRequest(doOp("PERSIST", locked), d.counter(store.Add, 0))
 	d.submit(d.run.clients[0], q)
 	d.run.waitFor(func() bool { return q.done || rounds.Decided(stuck) }, healLimit)
 	coordinator, before := actors.NodeID(d.run.leaderOf(0)), d.stored()
 	d.run.world.Pause(coordinator)
 	d.sleep(2 * ttl)
-	write := d.newRequest(kv.Op{Kind: kv.Delete, Key: []byte(d.keyAt(stuck, "absent"))})
+	write := d.newRequest(store.Op{Kind: store.Delete, Key: []byte(d.keyAt(stuck, "absent"))})
 	d.submit(d.run.clients[0], write)
 	d.run.waitFor(func() bool { return write.done }, ttl)
 	heldUp := write.done && rounds.Locked(stuck) && d.stored() >= before

@@ -3,8 +3,8 @@ package cluster
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -27,7 +27,7 @@ func (r *run) checkSessionDrills() {
 }
 
 // try makes the first client run a call in a session, and waits for the call to end.
-func (d *drill) try(in *router.Session, linearizable bool, op kv.Op) *request {
+func (d *drill) try(in *router.Session, linearizable bool, op store.Op) *request {
 	q := d.newRequest(op)
 	q.Session, q.Linearizable, q.Timeout = in, linearizable, replicaSearch
 	d.submit(d.run.clients[0], q)
@@ -46,7 +46,7 @@ func (d *drill) readAtLastReplica() {
 	repaired := func() bool { return !d.run.monitor.consensus.Replica(d.group(), check.Node(last)).Damaged }
 	d.run.waitFor(repaired, healLimit) // a damaged replica answers no reads, even if it has applied the whole log
 	d.expect(repaired(), check.Progress, "the replica of node %v is still damaged", last)
-	get := kv.Op{Kind: kv.Get, Key: d.key("a")}
+	get := store.Op{Kind: store.Get, Key: d.key("a")}
 	writer, traveler := router.NewSession(router.SessionConfig{}), router.NewSession(router.SessionConfig{})
 	bounded := router.NewSession(router.SessionConfig{MaxStaleness: drillStaleness})
 	expiring := d.run.clockError() > 0 && d.run.clockError() < replicaSearch/4
@@ -55,11 +55,11 @@ func (d *drill) readAtLastReplica() {
 	}
 	for _, call := range []struct {
 		in *router.Session
-		op kv.Op
+		op store.Op
 	}{
-		{writer, kv.Op{Kind: kv.Put, Key: get.Key, Value: []byte("written")}},
+		{writer, store.Op{Kind: store.Put, Key: get.Key, Value: []byte("written")}},
 		// This session is ahead of the partition's log, so only a closed stamp lets a follower answer it.
-		{traveler, kv.Op{Kind: kv.Put, Key: d.run.keyIn((d.partition + 1) % d.run.partitions())}},
+		{traveler, store.Op{Kind: store.Put, Key: d.run.keyIn((d.partition + 1) % d.run.partitions())}},
 		{traveler, get},
 		{bounded, get},
 	} {
@@ -81,7 +81,7 @@ func (d *drill) readAtLastReplica() {
 	q = d.try(writer, true, get)
 	d.expect(q.Err != nil, check.SyncCatchesUp, "Sync succeeded without a leader")
 	if expiring {
-		q = d.try(writer, false, kv.Op{Kind: kv.Get, Key: d.key("0")})
+		q = d.try(writer, false, store.Op{Kind: store.Get, Key: d.key("0")})
 		d.expect(q.Err != nil, check.ExpiryOnTime, "a replica answered %v for a key that has expired by its clock, and not by its log", q.Results)
 	}
 	for _, reader := range []struct {

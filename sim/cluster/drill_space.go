@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -170,7 +170,7 @@ func (f *filling) worstState() (worst wire.DiskState) {
 // empty deletes everything, and checks that the space is reclaimed without further writes.
 func (f *filling) empty() {
 	for p := range f.run.partitions() {
-		f.insistAfterCopying(p, kv.Op{Kind: kv.Clear})
+		f.insistAfterCopying(p, store.Op{Kind: store.Clear})
 	}
 	f.stored = nil
 	for _, n := range f.run.running() {
@@ -213,11 +213,11 @@ func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) 
 		call.Done = func(c *router.Call) {
 			waiting--
 			switch {
-			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && outcomeOf(c.Results) == kv.DiskFull:
+			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && outcomeOf(c.Results) == store.DiskFull:
 				f.refused++
 			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.run.plan.Network.Duplicate > 0:
 				f.refused++ // the client cannot rule out that another copy of its request was accepted
-			case c.Err == nil && outcomeOf(c.Results) == kv.OK:
+			case c.Err == nil && outcomeOf(c.Results) == store.OK:
 				stored = append(stored, key)
 			case c.Err == nil:
 				f.run.failf(check.DiskLimited, "%s on a nearly full disk returned %v", w.name, c.Results)
@@ -307,15 +307,15 @@ func (f *filling) restartAll() {
 		f.run.restart(n)
 	}
 	for _, key := range f.stored {
-		f.insistAfterCopying(0, kv.Op{Kind: kv.Exists, Key: key})
+		f.insistAfterCopying(0, store.Op{Kind: store.Exists, Key: key})
 	}
 }
 
 // insistAfterCopying requires an operation to succeed. It may have to wait for a slow snapshot, because a restarted node
 // must load its snapshots, and a full node holds all writes until its compaction has ended.
-func (f *filling) insistAfterCopying(partition int, op kv.Op) {
-	if !f.run.whileCopying(func() bool { return f.run.ask(partition, op).Code == kv.OK }) {
-		f.run.insist(check.DiskLimited, partition, op, kv.OK)
+func (f *filling) insistAfterCopying(partition int, op store.Op) {
+	if !f.run.whileCopying(func() bool { return f.run.ask(partition, op).Code == store.OK }) {
+		f.run.insist(check.DiskLimited, partition, op, store.OK)
 	}
 }
 
@@ -323,7 +323,7 @@ func (f *filling) insistAfterCopying(partition int, op kv.Op) {
 // stored much more since that warning.
 func (f *filling) deleteHalf() {
 	for i := f.keysAtWarning / 2; i < f.keys && len(f.run.violations) == 0; i++ {
-		f.insistAfterCopying(0, kv.Op{Kind: kv.Delete, Key: fillingKey(i)})
+		f.insistAfterCopying(0, store.Op{Kind: store.Delete, Key: fillingKey(i)})
 	}
 	f.run.waitHealed(f.converged, time.Second) // a starved follower learns of the deletions only from a snapshot
 	f.demandGrowth("half of the data was deleted")
@@ -377,8 +377,8 @@ func (f *filling) crowdOne() {
 			f.run.failf(check.DiskLimited, "%s still adds data although the volume of node %v is full", w.name, n)
 		}
 	}
-	f.run.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Exists, Key: key}, kv.OK)
-	f.run.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+	f.run.insist(check.DiskLimited, 0, store.Op{Kind: store.Exists, Key: key}, store.OK)
+	f.run.insist(check.DiskLimited, 0, store.Op{Kind: store.Delete, Key: key}, store.OK)
 	for _, lift := range lifts {
 		lift()
 	}

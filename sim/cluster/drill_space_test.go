@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
@@ -82,14 +82,14 @@ func TestLongCommandForFullFollowers(t *testing.T) {
 // just as long as before.
 func TestLongRemainderOfRefusedCommand(t *testing.T) {
 	long := make([]byte, 131_000)
-	for name, ops := range map[string]func(key []byte) []kv.Op{
-		"script": func(key []byte) []kv.Op {
-			return []kv.Op{kv.NewScript([]byte("return 1")).Op([][]byte{key, long}, 1, false)}
+	for name, ops := range map[string]func(key []byte) []store.Op{
+		"script": func(key []byte) []store.Op {
+			return []store.Op{store.NewScript([]byte("return 1")).Op([][]byte{key, long}, 1, false)}
 		},
-		"deletions and a write": func(key []byte) []kv.Op {
-			ops := []kv.Op{{Kind: kv.Put, Key: key}}
+		"deletions and a write": func(key []byte) []store.Op {
+			ops := []store.Op{{Kind: store.Put, Key: key}}
 			for name := range slices.Chunk(long, 1000) {
-				ops = append(ops, kv.Op{Kind: kv.Delete, Key: fmt.Appendf(nil, "{%s}%s", key, name)})
+				ops = append(ops, store.Op{Kind: store.Delete, Key: fmt.Appendf(nil, "{%s}%s", key, name)})
 			}
 			return ops
 		},
@@ -141,7 +141,7 @@ func deleteOnFullVolumes(t *testing.T, p plan.Plan) {
 			deleted++
 		}
 		if f.run.world.Now() < end {
-			call := &router.Call{Ops: []kv.Op{{Kind: kv.Delete, Key: make([]byte, 150)}}, Done: deleteAbsent}
+			call := &router.Call{Ops: []store.Op{{Kind: store.Delete, Key: make([]byte, 150)}}, Done: deleteAbsent}
 			f.run.world.After(0, func() { f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{call}}) })
 		}
 	}
@@ -225,7 +225,7 @@ func TestFollowersKeepSpaceForDeletions(t *testing.T) {
 
 // publishFor publishes bursts of messages, and returns how many were refused for lack of space.
 func publishFor(f *filling, d time.Duration, burst, messageBytes int) (refused int) {
-	publish := kv.Op{Kind: kv.Do, Args: [][]byte{[]byte("PUBLISH"), []byte("channel"), make([]byte, messageBytes)}}
+	publish := store.Op{Kind: store.Do, Args: [][]byte{[]byte("PUBLISH"), []byte("channel"), make([]byte, messageBytes)}}
 	done := func(c *router.Call) {
 		if errors.Is(c.Err, router.ErrDiskFull) {
 			refused++
@@ -233,7 +233,7 @@ func publishFor(f *filling, d time.Duration, burst, messageBytes int) (refused i
 	}
 	for end := f.run.world.Now() + d; f.run.world.Now() < end && !f.run.over(); { // the time stands still once the run is over
 		for i := range burst {
-			call := &router.Call{Ops: []kv.Op{publish}, Done: done}
+			call := &router.Call{Ops: []store.Op{publish}, Done: done}
 			f.run.world.Send(f.run.clients[i%len(f.run.clients)], router.Submit{Calls: []*router.Call{call}})
 		}
 		f.run.world.RunUntil(f.run.over, 20*time.Millisecond)

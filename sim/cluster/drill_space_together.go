@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -34,7 +34,7 @@ func (f *filling) crowdTogether() {
 	if f.putEmpty(key) {
 		r.failf(check.DiskLimited, "%v accepts writes that add data, although the volumes of all its replicas are full", groupAt(0))
 	}
-	r.insist(check.DiskLimited, 0, kv.Op{Kind: kv.Delete, Key: key}, kv.OK)
+	r.insist(check.DiskLimited, 0, store.Op{Kind: store.Delete, Key: key}, store.OK)
 	if !r.waitHealed(func() bool { return r.monitor.consensus.Converged(groupAt(0)) == nil }, healLimit) {
 		r.failf(check.DiskLimited, "a replica of %v stays behind, although the volumes of all its replicas filled together", groupAt(0))
 	}

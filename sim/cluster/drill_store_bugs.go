@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -58,7 +58,7 @@ func (d *drill) damageMemory() {
 	r, chance := d.run, d.run.plan.Seed.Stream("damaged replica")
 	place := chance.IntN(len(voters))
 	victim, sound := voters[place], slices.Delete(slices.Clone(voters), place, place+1)
-	d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: []byte(soundValue)})
+	d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte(soundValue)})
 	r.checkConvergence()
 	r.monitor.storeFaults.damaged = replicaID{d.group(), victim}
 	d.write()
@@ -115,13 +115,13 @@ func (d *drill) compareWithoutMajority(victim actors.NodeID, sound []actors.Node
 
 // requireContained checks that a quarantined replica neither answers reads nor supplies its snapshot, while the others serve.
 func (d *drill) requireContained(victim actors.NodeID, damagedSnapshot raft.Index) {
-	get := kv.Op{Kind: kv.Get, Key: d.key("a")}
+	get := store.Op{Kind: store.Get, Key: d.key("a")}
 	d.write()
 	got := d.do(get)[0].Value
 	d.require(string(got) == soundValue, check.DamageContained, "a read returned %q after the damaged replica had stopped", got)
 	d.require(d.replicaOn(victim).Comparison.Stage == message.Quarantined, check.DamageContained, "node %v has forgotten its quarantine", victim)
 
-	read := message.Request{Read: true, Reached: 1, Body: kv.Command{Ops: []kv.Op{get}}.AppendTo(nil)}
+	read := message.Request{Read: true, Reached: 1, Body: store.Command{Ops: []store.Op{get}}.AppendTo(nil)}
 	response, _ := d.call(peerOf(victim, d.partition), read).(message.Response)
 	d.require(response.Outcome == message.NotLeader, check.DamageContained, "the quarantined replica answered a read with %v", response.Outcome)
 
@@ -230,9 +230,9 @@ func (d *drill) panicInStore() {
 		return
 	}
 	voters := append(d.followers(), d.leader())
-	d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: []byte(soundValue)})
+	d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte(soundValue)})
 	faults.fatal = true
-	write := d.newRequest(kv.Op{Kind: kv.Put, Key: d.key("b"), Value: []byte(fatalValue)})
+	write := d.newRequest(store.Op{Kind: store.Put, Key: d.key("b"), Value: []byte(fatalValue)})
 	write.Timeout = 4 * electionTimeout
 	d.submit(r.clients[0], write)
 	r.waitFor(func() bool { return write.done }, healLimit)
@@ -245,7 +245,7 @@ func (d *drill) panicInStore() {
 		d.require(named, check.PanicsContained, "no replica names entry %d, at which it has panicked", faults.fatalAt)
 
 		other := (d.partition + 1) % r.partitions()
-		q := d.newRequest(kv.Op{Kind: kv.Delete, Key: []byte("{" + string(r.keyIn(other)) + "}other")})
+		q := d.newRequest(store.Op{Kind: store.Delete, Key: []byte("{" + string(r.keyIn(other)) + "}other")})
 		q.Partition = other
 		d.submit(r.clients[0], q)
 		r.waitFor(func() bool { return q.done }, healLimit)
@@ -256,7 +256,7 @@ func (d *drill) panicInStore() {
 			d.reboot(n)
 		}
 	}
-	values := d.do(kv.Op{Kind: kv.Get, Key: d.key("a")}, kv.Op{Kind: kv.Get, Key: d.key("b")})
+	values := d.do(store.Op{Kind: store.Get, Key: d.key("a")}, store.Op{Kind: store.Get, Key: d.key("b")})
 	isWhole := string(values[0].Value) == soundValue && string(values[1].Value) == fatalValue
 	d.require(isWhole, check.PanicsContained, "a corrected binary has not replayed the whole log")
 	r.checkConvergence()

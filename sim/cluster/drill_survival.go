@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -115,7 +115,7 @@ func (d *drill) fillUnevenly(chance *sim.Stream) {
 	shareBytes := r.plan.Limits.Memory * (30 + chance.IntN(61)) / 100 / most
 	for p, share := range shares {
 		key := append(append([]byte("{"), r.keyIn(p)...), '}')
-		r.ask(p, kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, share*shareBytes)})
+		r.ask(p, store.Op{Kind: store.Put, Key: key, Value: make([]byte, share*shareBytes)})
 		r.probe(r.clients[0], p, r.world.Now()+idleTime, map[int]bool{}) // so that later probes add no data
 	}
 	d.sleep(idleTime)

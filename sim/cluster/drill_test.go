@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -31,7 +31,7 @@ func (s hidesByTime) ReadAt(query []byte, now raft.Stamp) ([]byte, bool) {
 	if reply, ok := s.Store.ReadAt(query, now); ok {
 		return reply, true
 	}
-	return kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil), true
+	return store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK}}}.AppendTo(nil), true
 }
 
 func drillRun(sync time.Duration, plant func(*parts)) *run {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -55,7 +55,7 @@ func (r *run) checkWaiterDrills() {
 }
 
 // newWaiter returns a blocking command that a client is to submit. The drill unblocks the command when it ends.
-func (d *drill) newWaiter(by actors.Ref, op kv.Op) *request {
+func (d *drill) newWaiter(by actors.Ref, op store.Op) *request {
 	q := d.newRequest(op)
 	q.Block = true
 	d.cleanup = append(d.cleanup, func() { d.run.world.Send(by, router.Unblock{Call: &q.Call}) })
@@ -74,9 +74,9 @@ func (d *drill) wait(by int, command string) *request {
 // push runs commands that add no more elements than there are waiters. By the time the push is answered, the waiters
 // must have taken all elements.
 func (d *drill) push(commands ...string) {
-	var ops []kv.Op
+	var ops []store.Op
 	if len(commands) > 1 {
-		ops = append(ops, kv.Op{Kind: kv.Begin, Key: d.key("a")})
+		ops = append(ops, store.Op{Kind: store.Begin, Key: d.key("a")})
 	}
 	for _, command := range commands {
 		ops = append(ops, d.op(command))
@@ -130,7 +130,7 @@ func (d *drill) bringElements() {
 		d.push(c.bring...)
 		d.expectInOrder(promptly, waiter)
 	}
-	d.do(kv.Op{Kind: kv.Put, Key: d.key("a"), Value: []byte("text")})
+	d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte("text")})
 	d.expectTaker("WRONGTYPE", promptly, d.wait(1, "BLPOP $a 0"))
 }
 

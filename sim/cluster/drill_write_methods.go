@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -16,7 +16,7 @@ import (
 type way struct {
 	name string
 	// ops returns the operations that store about w.bytes at w.key.
-	ops func(w writeTarget) []kv.Op
+	ops func(w writeTarget) []store.Op
 	// passesMemoryLimit means that the write runs although memory is full, as it does in Redis.
 	passesMemoryLimit bool
 	// refusedWhenFull means that a full disk refuses the write, however little it adds.
@@ -33,50 +33,50 @@ type writeTarget struct {
 
 func (w writeTarget) value() string { return strings.Repeat("v", w.bytes) }
 
-func (w writeTarget) put() kv.Op {
-	return kv.Op{Kind: kv.Put, Key: []byte(w.key), Value: []byte(w.value())}
+func (w writeTarget) put() store.Op {
+	return store.Op{Kind: store.Put, Key: []byte(w.key), Value: []byte(w.value())}
 }
 
-func (w writeTarget) transaction(first string) []kv.Op {
-	return []kv.Op{{Kind: kv.Begin, Key: []byte(first)}, {Kind: kv.Delete, Key: []byte(first)}, w.put()}
+func (w writeTarget) transaction(first string) []store.Op {
+	return []store.Op{{Kind: store.Begin, Key: []byte(first)}, {Kind: store.Delete, Key: []byte(first)}, w.put()}
 }
 
 // script returns a script that deletes a key and then adds data, as a rate limiter does. Its arguments are short.
-func (w writeTarget) script(firstLine, deleted string) []kv.Op {
+func (w writeTarget) script(firstLine, deleted string) []store.Op {
 	text := firstLine + "\nredis.call('del', KEYS[1]) return redis.call('set', KEYS[2], string.rep('v', ARGV[1]))"
-	return []kv.Op{kv.NewScript([]byte(text)).Op(doOp(deleted, w.key, strconv.Itoa(w.bytes)).Args, 2, false)}
+	return []store.Op{store.NewScript([]byte(text)).Op(doOp(deleted, w.key, strconv.Itoa(w.bytes)).Args, 2, false)}
 }
 
 var ways = []way{
-	{name: "a plain write", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op { return []kv.Op{w.put()} }},
-	{name: "a short command that writes much", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op {
-		return []kv.Op{doOp("SETBIT", w.key, strconv.Itoa(8*w.bytes), "1")}
+	{name: "a plain write", refusedWhenFull: true, ops: func(w writeTarget) []store.Op { return []store.Op{w.put()} }},
+	{name: "a short command that writes much", refusedWhenFull: true, ops: func(w writeTarget) []store.Op {
+		return []store.Op{doOp("SETBIT", w.key, strconv.Itoa(8*w.bytes), "1")}
 	}},
-	{name: "a restore", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op {
-		return []kv.Op{doOp("RESTORE", w.key, "0", check.Payload("string", []string{w.value()}), "REPLACE")}
+	{name: "a restore", refusedWhenFull: true, ops: func(w writeTarget) []store.Op {
+		return []store.Op{doOp("RESTORE", w.key, "0", check.Payload("string", []string{w.value()}), "REPLACE")}
 	}},
-	{name: "a transaction", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op { return w.transaction(w.near) }},
-	{name: "a transaction across partitions", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op { return w.transaction(w.far) }},
-	{name: "a script that deletes first", passesMemoryLimit: true, ops: func(w writeTarget) []kv.Op { return w.script("", w.near) }},
-	{name: "a script across partitions that deletes first", passesMemoryLimit: true, ops: func(w writeTarget) []kv.Op {
+	{name: "a transaction", refusedWhenFull: true, ops: func(w writeTarget) []store.Op { return w.transaction(w.near) }},
+	{name: "a transaction across partitions", refusedWhenFull: true, ops: func(w writeTarget) []store.Op { return w.transaction(w.far) }},
+	{name: "a script that deletes first", passesMemoryLimit: true, ops: func(w writeTarget) []store.Op { return w.script("", w.near) }},
+	{name: "a script across partitions that deletes first", passesMemoryLimit: true, ops: func(w writeTarget) []store.Op {
 		return w.script("", w.far)
 	}},
-	{name: "a script with a new text", passesMemoryLimit: true, ops: func(w writeTarget) []kv.Op {
+	{name: "a script with a new text", passesMemoryLimit: true, ops: func(w writeTarget) []store.Op {
 		return w.script("-- "+w.key+w.value()[:w.bytes/4], w.near)
 	}},
-	{name: "a script with flags", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op { return w.script("#!lua", w.near) }},
-	{name: "a script with flags across partitions", refusedWhenFull: true, ops: func(w writeTarget) []kv.Op { return w.script("#!lua", w.far) }},
-	{name: "a script with allow-oom", passesMemoryLimit: true, refusedWhenFull: true, ops: func(w writeTarget) []kv.Op {
+	{name: "a script with flags", refusedWhenFull: true, ops: func(w writeTarget) []store.Op { return w.script("#!lua", w.near) }},
+	{name: "a script with flags across partitions", refusedWhenFull: true, ops: func(w writeTarget) []store.Op { return w.script("#!lua", w.far) }},
+	{name: "a script with allow-oom", passesMemoryLimit: true, refusedWhenFull: true, ops: func(w writeTarget) []store.Op {
 		return w.script("#!lua flags=allow-oom", w.near)
 	}},
-	{name: "a script with allow-oom across partitions", passesMemoryLimit: true, refusedWhenFull: true, ops: func(w writeTarget) []kv.Op {
+	{name: "a script with allow-oom across partitions", passesMemoryLimit: true, refusedWhenFull: true, ops: func(w writeTarget) []store.Op {
 		return w.script("#!lua flags=allow-oom", w.far)
 	}},
 }
 
 // usableWays returns the write methods that the cluster's feature level both supports and subjects to its limits.
 func (r *run) usableWays() []way {
-	if !r.allPartitionsHave(kv.CorrectionLevel) {
+	if !r.allPartitionsHave(store.CorrectionLevel) {
 		return ways[:1]
 	}
 	return ways
@@ -98,16 +98,16 @@ func (r *run) absentKeyIn(partition int) string {
 	}
 }
 
-// outcomeOf summarizes the results of a write: [kv.OK], the code of the refusal, or another code if it has failed.
-func outcomeOf(results []kv.Result) kv.Code {
-	cause := slices.IndexFunc(results, func(r kv.Result) bool { return r.Code != kv.OK && r.Code != kv.Aborted })
+// outcomeOf summarizes the results of a write: [store.OK], the code of the refusal, or another code if it has failed.
+func outcomeOf(results []store.Result) store.Code {
+	cause := slices.IndexFunc(results, func(r store.Result) bool { return r.Code != store.OK && r.Code != store.Aborted })
 	switch {
 	case cause < 0:
 		return results[0].Code
 	case strings.HasPrefix(string(results[cause].Value), "-MISCONF"):
-		return kv.DiskFull
+		return store.DiskFull
 	case strings.HasPrefix(string(results[cause].Value), "-OOM"):
-		return kv.OutOfMemory
+		return store.OutOfMemory
 	}
 	return results[cause].Code
 }

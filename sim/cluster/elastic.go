@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -133,7 +133,7 @@ func (r *run) checkReturnedStay(c MapChange) {
 	f := &r.fleet
 	for _, member := range c.After.Members {
 		old, _ := c.Before.Member(member.Replaces)
-		if member.ID >= c.Before.NextID && old.ID != 0 && old.State != ring.Removing && c.Before.Level >= kv.LargeLevel {
+		if member.ID >= c.Before.NextID && old.ID != 0 && old.State != ring.Removing && c.Before.Level >= store.LargeLevel {
 			f.displaced[old.ID] = true
 		}
 	}

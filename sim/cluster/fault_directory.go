@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -28,10 +28,10 @@ func (r *run) changeDirectory(*plan.Strike, actors.NodeID) func() {
 // checkDirectorySetting checks that a new cluster gets the matched placement, and any other cluster only on request.
 func (r *run) checkDirectorySetting(c MapChange) {
 	before, after := c.Before.Settings.Directory, c.After.Settings.Directory
-	isNew := c.Before.Level == kv.FirstLevel && c.After.Level >= kv.FidelityLevel
+	isNew := c.Before.Level == store.FirstLevel && c.After.Level >= store.FidelityLevel
 	requests := func(s *plan.Strike) bool { return s.Kind == plan.ChangeDirectory }
 	switch {
-	case after != 0 && c.After.Level < kv.FidelityLevel:
+	case after != 0 && c.After.Level < store.FidelityLevel:
 		r.failf(check.PlacedWell, "the cluster map has the %v directory placement at feature level %d", after, c.After.Level)
 	case isNew && after != ring.MatchedDirectory:
 		r.failf(check.PlacedWell, "a new cluster has the %v directory placement", after)

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -193,7 +193,7 @@ func (r *run) mayBeSoleVoter(n actors.NodeID) bool {
 // introducesMembers reports whether a server that joins with this map learns the run IDs of all members from other
 // members, so that it can distinguish an old copy from the original.
 func introducesMembers(m ring.Map) bool {
-	return m.Level >= kv.LargeLevel && len(m.DirectoryOwners) > 1
+	return m.Level >= store.LargeLevel && len(m.DirectoryOwners) > 1
 }
 
 // shieldFromOldCopy cuts n off from the server that runs on an old copy, if n cannot know of that server's later runs,

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -55,7 +55,7 @@ type diskReport struct {
 // countDiskProbes starts counting the entries with which the controller measures the disks of a group. The controller
 // may still suspect a disk after healing, because an idle node keeps reporting its last latency.
 func (r *run) countDiskProbes(g raft.GroupID) *int {
-	count, probe := new(int), kv.RaiseCommand(kv.FirstLevel)
+	count, probe := new(int), store.RaiseCommand(store.FirstLevel)
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		q, isRequest := e.Message.(message.Request)
 		if isRequest && e.From.Name == controller.Name && e.To.Name == message.PeerName(g) && bytes.Equal(q.Body, probe) {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -106,7 +106,7 @@ func (r *run) checkMovesFit() {
 	}
 	r.clearStores(check.MovesFit)
 	for p := range r.partitions() {
-		r.insist(check.MovesFit, p, kv.Op{Kind: kv.Put, Key: r.keyIn(p), Value: value}, kv.OK)
+		r.insist(check.MovesFit, p, store.Op{Kind: store.Put, Key: r.keyIn(p), Value: value}, store.OK)
 	}
 	if r.over() {
 		return

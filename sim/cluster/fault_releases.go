@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -21,7 +21,7 @@ func (r *run) rollBack(s *plan.Strike, n actors.NodeID) func() {
 	if r.monitor.releases[n] != 0 || r.fleet.static[n] {
 		return nil
 	}
-	r.install(n, oldestRelease+s.Pick%(kv.Level-oldestRelease))
+	r.install(n, oldestRelease+s.Pick%(store.Level-oldestRelease))
 	return func() { r.install(n, 0) }
 }
 
@@ -51,9 +51,9 @@ func (r *run) newNode(n actors.NodeID, c node.Config) actors.Actor {
 // newestLevel returns the feature level of the binary that servers run unless they are rolled back.
 func (r *run) newestLevel() uint64 {
 	if r.plan.Drill == plan.EmptyMember {
-		return kv.TypesLevel
+		return store.TypesLevel
 	}
-	return kv.Level
+	return store.Level
 }
 
 // lacks reports whether the binary of a server does not support a feature level.

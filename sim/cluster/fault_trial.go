@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -40,12 +40,12 @@ const (
 // tryUpgrade puts a new cluster on an earlier release, and upgrades and downgrades it until the fault is lifted. The
 // target holds the level, and other servers may too.
 func (r *run) tryUpgrade(s *plan.Strike, n actors.NodeID) func() {
-	if r.trial != nil || r.plan.Elastic.Start == plan.FromStatic || r.newestMap().Level > kv.FirstLevel {
+	if r.trial != nil || r.plan.Elastic.Start == plan.FromStatic || r.newestMap().Level > store.FirstLevel {
 		return nil
 	}
-	t := &trial{run: r, chance: r.plan.Seed.Stream("trial", s.Pick), old: kv.Level - 1, holds: map[actors.NodeID]bool{n: true}}
+	t := &trial{run: r, chance: r.plan.Seed.Stream("trial", s.Pick), old: store.Level - 1, holds: map[actors.NodeID]bool{n: true}}
 	if t.chance.Chance(0.5) {
-		t.old = oldestRelease + s.Pick%(kv.Level-oldestRelease)
+		t.old = oldestRelease + s.Pick%(store.Level-oldestRelease)
 	}
 	r.trial = t
 	for _, server := range r.servers {
@@ -137,12 +137,12 @@ func (t *trial) finish() {
 		return !slices.Contains(t.run.servers, n) || !t.run.world.Up(n) || t.run.monitor.releases[n] != 0
 	}
 	switch {
-	case m.Level == kv.Level:
-	case m.Level == kv.FirstLevel || slices.ContainsFunc(m.Members, isNotReady):
+	case m.Level == store.Level:
+	case m.Level == store.FirstLevel || slices.ContainsFunc(m.Members, isNotReady):
 		again()
 	default:
 		t.run.world.Note("the operator finishes the upgrade")
-		raise := directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: m.Epoch, Level: kv.Level}}
+		raise := directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: m.Epoch, Level: store.Level}}
 		t.run.monitor.decisions.levels.Finished(m.Epoch)
 		startOver := func() bool { // the epoch may be outdated, so the same command is not repeated
 			again()

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -304,8 +304,8 @@ func (o *monitor) admitted(from, to actors.Ref, rebuilt message.Request, origina
 		rebuilt.Seen = 0 // the forger may reuse a serial with a lower stamp
 		o.sent(&sim.Event{Node: from.Node, To: to, Message: rebuilt})
 	case !rebuilt.Read && len(rebuilt.Body) > 0:
-		chosen, _ := kv.DecodeCommand(originalBody) // the gate has decoded it
-		stored, _ := kv.DecodeCommand(rebuilt.Body)
+		chosen, _ := store.DecodeCommand(originalBody) // the gate has decoded it
+		stored, _ := store.DecodeCommand(rebuilt.Body)
 		o.contract.SessionRenamed(chosen.Session.ID, stored.Session.ID)
 	}
 }

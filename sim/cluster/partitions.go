@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -95,7 +95,7 @@ func (l *lane) choosePartitions(e *operation) {
 	if !l.keysMove || e.onFamily || !e.ops[0].Keyless() {
 		return
 	}
-	if layout := l.layout(); e.ops[0].Kind == kv.Scan && layout.Number > 0 && !layout.Changing() && l.chance.Chance(0.5) {
+	if layout := l.layout(); e.ops[0].Kind == store.Scan && layout.Number > 0 && !layout.Changing() && l.chance.Chance(0.5) {
 		e.assumes = layout.Number + 1
 		return
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -78,17 +78,17 @@ func TestNeedlessReturnIsFound(t *testing.T) {
 }
 
 // tamperMoves returns a codec that replaces each key that a partition exports with the keys that change returns.
-func tamperMoves(change func(kv.MovedKey) []kv.MovedKey) tamper {
+func tamperMoves(change func(store.MovedKey) []store.MovedKey) tamper {
 	return func(m actors.Message) actors.Message {
 		response, is := m.(message.Response)
 		if !is {
 			return m
 		}
-		reply, err := kv.DecodeReply(response.Body)
+		reply, err := store.DecodeReply(response.Body)
 		if err != nil || len(reply.Results) != 4 { // of the step, its ExportRange, its GetLibraries and its ExportRemovals
 			return m
 		}
-		exported := slices.Collect(kv.MovedKeys(reply.Results[1].Value))
+		exported := slices.Collect(store.MovedKeys(reply.Results[1].Value))
 		if len(exported) == 0 {
 			return m
 		}
@@ -110,8 +110,8 @@ func garbleMeasurements(m actors.Message) actors.Message {
 	if !is {
 		return m
 	}
-	command, err := kv.DecodeCommand(request.Body)
-	if err == nil && len(command.Ops) > 0 && command.Ops[0].Kind == kv.MeasureRange {
+	command, err := store.DecodeCommand(request.Body)
+	if err == nil && len(command.Ops) > 0 && command.Ops[0].Kind == store.MeasureRange {
 		request.Body = nil
 	}
 	return request
@@ -119,10 +119,10 @@ func garbleMeasurements(m actors.Message) actors.Message {
 
 func TestFaultyMovesAreFound(t *testing.T) {
 	skipIfShort(t)
-	loseKey := func(kv.MovedKey) []kv.MovedKey { return nil }
-	lowerVersion := func(key kv.MovedKey) []kv.MovedKey {
+	loseKey := func(store.MovedKey) []store.MovedKey { return nil }
+	lowerVersion := func(key store.MovedKey) []store.MovedKey {
 		key.Version--
-		return []kv.MovedKey{key}
+		return []store.MovedKey{key}
 	}
 	for rule, codec := range map[string]tamper{
 		check.OneOwner:   tamperMoves(loseKey),

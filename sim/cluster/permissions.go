@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 )
 
@@ -28,9 +28,9 @@ var keyStems = strings.Fields(`key-0 key-1 key-2 key-3 key-4 key-5 key-6 key-7 k
 var deniableCommands = strings.Fields("set del append incrby strlen scan multi select eval rpush lmove sadd hgetall xadd flushdb")
 
 // commandOfKind names the deniable commands that are typed operations.
-var commandOfKind = map[kv.Kind]string{
-	kv.Put: "set", kv.PutExpiring: "set", kv.Delete: "del", kv.Append: "append", kv.Add: "incrby", kv.Length: "strlen",
-	kv.Scan: "scan", kv.Begin: "multi", kv.Eval: "eval",
+var commandOfKind = map[store.Kind]string{
+	store.Put: "set", store.PutExpiring: "set", store.Delete: "del", store.Append: "append", store.Add: "incrby", store.Length: "strlen",
+	store.Scan: "scan", store.Begin: "multi", store.Eval: "eval",
 }
 
 func drawPermissions(chance *sim.Stream) *permissions {
@@ -86,32 +86,32 @@ func (p *permissions) allowsChannel(name string) bool {
 
 // allowsCall reports whether the user may run all operations of a call.
 func (p *permissions) allowsCall(e *operation) bool {
-	return !p.deleted && !slices.ContainsFunc(e.ops, func(op kv.Op) bool { return !p.allowsCommand(op) || !p.allowsKeys(op, string(e.name)) })
+	return !p.deleted && !slices.ContainsFunc(e.ops, func(op store.Op) bool { return !p.allowsCommand(op) || !p.allowsKeys(op, string(e.name)) })
 }
 
-func (p *permissions) allowsCommand(op kv.Op) bool {
+func (p *permissions) allowsCommand(op store.Op) bool {
 	command := commandOfKind[op.Kind]
 	switch {
-	case op.Kind == kv.Swap: // the Go client has no such operation
+	case op.Kind == store.Swap: // the Go client has no such operation
 		return false
 	case op.IsWrite() && p.reader, op.DB != 0 && slices.Contains(p.deniedCommands, "select"):
 		return false
 	case op.Publishes():
 		return p.allowsChannel(string(op.Args[1]))
-	case op.Kind == kv.Do:
+	case op.Kind == store.Do:
 		command = strings.ToLower(string(op.Args[0]))
-	case op.Kind == kv.Clear && op.OnlyDB:
+	case op.Kind == store.Clear && op.OnlyDB:
 		command = "flushdb"
 	}
 	return !slices.Contains(p.deniedCommands, command)
 }
 
 // allowsKeys reports whether the user may run an operation on keys with the given prefix.
-func (p *permissions) allowsKeys(op kv.Op, prefix string) bool {
-	if op.Kind == kv.Begin || (op.Keyless() && !op.WithValues) { // as in Redis, SCAN and FLUSHDB ignore the key patterns
+func (p *permissions) allowsKeys(op store.Op, prefix string) bool {
+	if op.Kind == store.Begin || (op.Keyless() && !op.WithValues) { // as in Redis, SCAN and FLUSHDB ignore the key patterns
 		return true
 	}
 	isStem := func(stem string) bool { return strings.HasPrefix(prefix, stem) }
-	needsWriteAccess := op.IsWrite() && !(op.Kind == kv.Do && string(op.Args[0]) == "XREADGROUP") // as in Redis 7.0
+	needsWriteAccess := op.IsWrite() && !(op.Kind == store.Do && string(op.Args[0]) == "XREADGROUP") // as in Redis 7.0
 	return !slices.ContainsFunc(p.hidden, isStem) && !(needsWriteAccess && slices.ContainsFunc(p.readOnly, isStem))
 }

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -321,7 +321,7 @@ func (t tamper) Decode(b []byte) (actors.Message, error) {
 
 // exaggerate adds one to every number in a response to a client.
 func exaggerate(r message.Response) message.Response {
-	reply, err := kv.DecodeReply(r.Body)
+	reply, err := store.DecodeReply(r.Body)
 	if err != nil {
 		return r
 	}
@@ -349,7 +349,7 @@ func (f *forgetful) Read(query []byte, at raft.Stamp) []byte {
 type shifted struct{ peer.StateMachine }
 
 func (s shifted) Read(query []byte, at raft.Stamp) []byte {
-	if c, err := kv.DecodeCommand(query); err == nil && len(c.Ops) == 1 && c.Ops[0].Kind == kv.Range {
+	if c, err := store.DecodeCommand(query); err == nil && len(c.Ops) == 1 && c.Ops[0].Kind == store.Range {
 		c.Ops[0].Offset++
 		query = c.AppendTo(nil)
 	}
@@ -383,7 +383,7 @@ type clinging struct {
 }
 
 func (c *clinging) Apply(e raft.Entry) []byte {
-	if run, err := kv.DecodeCommand(e.Data); err == nil && len(run.Ops) == 1 && run.Ops[0].Kind == kv.Put {
+	if run, err := store.DecodeCommand(e.Data); err == nil && len(run.Ops) == 1 && run.Ops[0].Kind == store.Put {
 		c.command, c.key = run.Ops[0].Value, bytes.Clone(run.Ops[0].Key)
 	}
 	return c.StateMachine.Apply(e)
@@ -391,10 +391,10 @@ func (c *clinging) Apply(e raft.Entry) []byte {
 
 func (c *clinging) Read(query []byte, at raft.Stamp) []byte {
 	answer := c.StateMachine.Read(query, at)
-	q, err := kv.DecodeCommand(query)
-	reply, unreadable := kv.DecodeReply(answer)
-	if err != nil || unreadable != nil || len(q.Ops) != 1 || q.Ops[0].Kind != kv.Get || !bytes.Equal(q.Ops[0].Key, c.key) ||
-		reply.Results[0].Code != kv.OK {
+	q, err := store.DecodeCommand(query)
+	reply, unreadable := store.DecodeReply(answer)
+	if err != nil || unreadable != nil || len(q.Ops) != 1 || q.Ops[0].Kind != store.Get || !bytes.Equal(q.Ops[0].Key, c.key) ||
+		reply.Results[0].Code != store.OK {
 		return answer
 	}
 	reply.Results[0].Value = c.command
@@ -405,8 +405,8 @@ func (c *clinging) Read(query []byte, at raft.Stamp) []byte {
 type renaming struct{ peer.StateMachine }
 
 func (r renaming) Apply(e raft.Entry) []byte {
-	if c, err := kv.DecodeCommand(e.Data); err == nil && e.Kind == raft.Command && c.Session.ID != 0 {
-		c.Session = kv.Session{ID: uint64(e.Index), Born: c.Session.Born, Serial: 1}
+	if c, err := store.DecodeCommand(e.Data); err == nil && e.Kind == raft.Command && c.Session.ID != 0 {
+		c.Session = store.Session{ID: uint64(e.Index), Born: c.Session.Born, Serial: 1}
 		e.Data = c.AppendTo(nil)
 	}
 	return r.StateMachine.Apply(e)
@@ -434,21 +434,21 @@ func (t *tearing) Apply(e raft.Entry) []byte {
 		t.StateMachine.Apply(t.late)
 	}
 	t.late = raft.Entry{}
-	c, err := kv.DecodeCommand(e.Data)
+	c, err := store.DecodeCommand(e.Data)
 	last := len(c.Ops) - 1
-	if err != nil || last < 1 || c.Ops[last].Kind != kv.Put || c.Ops[last].If != kv.Always || c.Ops[last].ReturnOld {
+	if err != nil || last < 1 || c.Ops[last].Kind != store.Put || c.Ops[last].If != store.Always || c.Ops[last].ReturnOld {
 		return t.StateMachine.Apply(e)
 	}
-	rest := kv.Command{Session: kv.Session{ID: uint64(e.Index), Born: c.Session.Born, Serial: 1}, Ops: c.Ops[last:]}
+	rest := store.Command{Session: store.Session{ID: uint64(e.Index), Born: c.Session.Born, Serial: 1}, Ops: c.Ops[last:]}
 	t.late = e
 	t.late.Data = rest.AppendTo(nil)
 	c.Ops = c.Ops[:last]
 	e.Data = c.AppendTo(nil)
-	reply, err := kv.DecodeReply(t.StateMachine.Apply(e))
+	reply, err := store.DecodeReply(t.StateMachine.Apply(e))
 	if err != nil {
 		panic(err)
 	}
-	reply.Results = append(reply.Results, kv.Result{Code: kv.OK, Version: uint64(e.Stamp)})
+	reply.Results = append(reply.Results, store.Result{Code: store.OK, Version: uint64(e.Stamp)})
 	return reply.AppendTo(nil)
 }
 
@@ -466,8 +466,8 @@ func (s *squinting) Apply(e raft.Entry) []byte {
 
 func (s *squinting) Read(query []byte, at raft.Stamp) []byte {
 	answer := s.StateMachine.Read(query, at)
-	c, err := kv.DecodeCommand(query)
-	reply, unreadable := kv.DecodeReply(answer)
+	c, err := store.DecodeCommand(query)
+	reply, unreadable := store.DecodeReply(answer)
 	if err != nil || unreadable != nil || len(c.Ops) < 2 || len(s.entries) == 0 || s.entries[0].Index != 1 {
 		return answer
 	}
@@ -475,7 +475,7 @@ func (s *squinting) Read(query []byte, at raft.Stamp) []byte {
 	for _, e := range s.entries[:len(s.entries)-1] {
 		before.Apply(e)
 	}
-	old, err := kv.DecodeReply(before.Read(query, at))
+	old, err := store.DecodeReply(before.Read(query, at))
 	if err != nil {
 		panic(err)
 	}
@@ -488,9 +488,9 @@ type skipping struct{ peer.StateMachine }
 
 func (s skipping) Read(query []byte, at raft.Stamp) []byte {
 	answer := s.StateMachine.Read(query, at)
-	c, err := kv.DecodeCommand(query)
-	reply, unreadable := kv.DecodeReply(answer)
-	if err != nil || unreadable != nil || len(c.Ops) == 0 || c.Ops[0].Kind != kv.Scan || len(reply.Results[0].Keys) < 2 {
+	c, err := store.DecodeCommand(query)
+	reply, unreadable := store.DecodeReply(answer)
+	if err != nil || unreadable != nil || len(c.Ops) == 0 || c.Ops[0].Kind != store.Scan || len(reply.Results[0].Keys) < 2 {
 		return answer
 	}
 	found := &reply.Results[0]

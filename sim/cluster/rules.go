@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -187,7 +187,7 @@ func (f *fullCluster) keepRelating() {
 	if f.stopped {
 		return
 	}
-	ops := []kv.Op{{Kind: kv.Begin}, {Kind: kv.Delete, Key: []byte(f.prefix + "active")}, {Kind: kv.Delete, Key: []byte(f.prefix + "wait")}}
+	ops := []store.Op{{Kind: store.Begin}, {Kind: store.Delete, Key: []byte(f.prefix + "active")}, {Kind: store.Delete, Key: []byte(f.prefix + "wait")}}
 	f.run.world.Send(f.run.clients[0], router.Submit{Calls: []*router.Call{{Ops: ops, Timeout: refusalTimeout, Done: func(*router.Call) {
 		f.run.world.After(pause, f.keepRelating)
 	}}}})

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -40,7 +40,7 @@ type lane struct {
 	session  *session // nil until its first call in a session
 	turns    int      // operations so far, including those that the plan leaves out
 	pipeline int      // the value of turns before the current pipeline began
-	hasTypes bool     // its client knows that the cluster has reached kv.TypesLevel
+	hasTypes bool     // its client knows that the cluster has reached store.TypesLevel
 	// hasKeyspace is set if its client knows that the cluster runs calls across partitions.
 	hasKeyspace bool
 	firstLevel  uint64         // see run.level
@@ -52,12 +52,12 @@ type lane struct {
 	keys        keyPools
 	seen        map[string]seenValue // the last value read from each key, for compare-and-set
 	watched     map[string]watch     // the last WATCH of each key, by any lane
-	scans       map[string]kv.Op     // unfinished scans, by their end key
+	scans       map[string]store.Op  // unfinished scans, by their end key
 	running     []*operation         // in the order of submission
 	until       time.Duration
 	outcomes    *outcomes
 	wait        *wait
-	peek        func(partition int, op kv.Op) kv.Result
+	peek        func(partition int, op store.Op) store.Result
 	fail        func(rule, text string)
 }
 
@@ -75,7 +75,7 @@ type watch struct {
 
 // An operation is one command of a lane, which may consist of several store operations.
 type operation struct {
-	ops        []kv.Op
+	ops        []store.Op
 	keys       []string // the keys of ops
 	partitions []int    // see [lane.partitionsOf]
 	pool       keyPool
@@ -86,7 +86,7 @@ type operation struct {
 	limits
 	pipelined bool          // see [router.Call.Pipelined]
 	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
-	confined  bool          // the cluster may still be below kv.KeyspaceLevel when it runs
+	confined  bool          // the cluster may still be below store.KeyspaceLevel when it runs
 	inAll     bool          // it is a scan, a swap or a flush that goes to all partitions because keys move
 	assumes   uint64        // see [router.Call.Assumes]
 	onFamily  bool          // name is the name of a family
@@ -133,13 +133,13 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		direct:      !r.parts.noDirectReads && !isOfUser(c),
 		servers:     func() []actors.NodeID { return r.servers },
 		keys:        r.keys,
-		hasKeyspace: r.level >= kv.KeyspaceLevel,
+		hasKeyspace: r.level >= store.KeyspaceLevel,
 		firstLevel:  r.level,
 		unordered:   r.parts.unorderedPipelines,
 		lanes:       func() []*lane { return r.lanes },
 		seen:        map[string]seenValue{},
 		watched:     r.watched,
-		scans:       map[string]kv.Op{},
+		scans:       map[string]store.Op{},
 		until:       r.plan.Duration,
 		outcomes:    &r.outcomes,
 		wait:        r.service.newLaneWait(c, number),
@@ -282,7 +282,7 @@ func (l *lane) orders(first, second *operation) bool {
 func (l *lane) joinTwin(e *operation) {
 	op := e.ops[0]
 	op.Args = slices.Insert(slices.Clone(op.Args), 2, e.twin.ops[0].Key)
-	e.call.Ops, e.twin.call = []kv.Op{op}, e.call
+	e.call.Ops, e.twin.call = []store.Op{op}, e.call
 	e.contract.MayBeSentAs(op)
 	e.contract.Cancelled() // either twin may end the call
 	e.call.Done = func(c *router.Call) {
@@ -290,7 +290,7 @@ func (l *lane) joinTwin(e *operation) {
 			if c.Err != nil || bytes.Contains(c.Results[0].Value, part.name) {
 				l.done(part, c)
 			} else {
-				l.done(part, &router.Call{Results: []kv.Result{{Code: kv.Absent}}})
+				l.done(part, &router.Call{Results: []store.Result{{Code: store.Absent}}})
 			}
 		}
 	}
@@ -301,7 +301,7 @@ func (l *lane) watchTimeout(e *operation) {
 	began, done := l.world.Now(), e.call.Done
 	e.call.Done = func(c *router.Call) {
 		waited := l.world.Now() - began
-		timedOut := c.Err == nil && c.Results[0].Code == kv.Absent && !e.cancelled
+		timedOut := c.Err == nil && c.Results[0].Code == store.Absent && !e.cancelled
 		if timedOut && (e.wait == 0 || waited < e.wait) {
 			l.fail(check.WaitersTimeOut, fmt.Sprintf("client %d timed out too early, after %v\nrequest: %v", l.clientNumber(), waited, c))
 		}
@@ -326,7 +326,7 @@ func (e *operation) sharesKey(other *operation) bool {
 	return !unordered && slices.ContainsFunc(e.keys, func(key string) bool { return slices.Contains(other.keys, key) })
 }
 
-func keysOf(ops []kv.Op) (keys []string) {
+func keysOf(ops []store.Op) (keys []string) {
 	for i := range ops {
 		for key := range ops[i].Keys() {
 			keys = append(keys, string(key))
@@ -431,7 +431,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 	if wasDenied(c) || l.mayEndWithDeniedWrite(e) {
 		e.contract.Cancelled() // it is not retried
 	}
-	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code == kv.Elsewhere })
+	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r store.Result) bool { return r.Code == store.Elsewhere })
 	if strayed && !e.confined && e.assumes == 0 {
 		l.fail(check.Linearizability, fmt.Sprintf("client %d was refused a key of another partition\nrequest: %v", l.clientNumber(), c))
 	}
@@ -440,7 +440,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		l.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.recordFailure()
-	case c.Err == nil && e.blocks && c.Results[0].Code == kv.Absent: // the blocking pop has timed out
+	case c.Err == nil && e.blocks && c.Results[0].Code == store.Absent: // the blocking pop has timed out
 		l.outcomes.answered++
 		e.contract.Failed()
 		e.recordFailure()
@@ -459,12 +459,12 @@ func (l *lane) done(e *operation, c *router.Call) {
 		}
 		e.recordAnswer(l.world.Now(), c.Results)
 		l.remember(c)
-		l.hasTypes = l.hasTypes || c.Ops[0].Kind == kv.Do || c.Ops[0].IsScript()
+		l.hasTypes = l.hasTypes || c.Ops[0].Kind == store.Do || c.Ops[0].IsScript()
 		// A read across partitions needs no round, so it also succeeds while the stores are below the map's level.
-		ranInRound := e.spans() && l.neededCoordinator(e) && slices.ContainsFunc(e.ops, kv.Op.IsWrite)
+		ranInRound := e.spans() && l.neededCoordinator(e) && slices.ContainsFunc(e.ops, store.Op.IsWrite)
 		l.hasKeyspace = l.hasKeyspace || ranInRound
 	case outcomeUnknown(c):
-		if !slices.ContainsFunc(e.ops, kv.Op.IsWrite) {
+		if !slices.ContainsFunc(e.ops, store.Op.IsWrite) {
 			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", l.clientNumber(), c))
 		}
 		l.lose(e)
@@ -494,7 +494,7 @@ func failedWith(c *router.Call, code router.Code) bool {
 
 // recordAnswer records an answer in the history. An answer that came before the operation could be sent is left out,
 // because a check has already rejected it.
-func (e *operation) recordAnswer(now time.Duration, results []kv.Result) {
+func (e *operation) recordAnswer(now time.Duration, results []store.Result) {
 	if e.process != nil {
 		e.process.Answer(now, results...)
 	}
@@ -511,7 +511,7 @@ func (e *operation) recordFailure() {
 func (l *lane) remember(c *router.Call) {
 	for i, op := range c.Ops {
 		switch next := c.Results[i].Next; {
-		case op.Kind == kv.Get:
+		case op.Kind == store.Get:
 			l.seen[string(op.Key)] = seenValue{c.Results[i].Value, c.Results[i].Version}
 		case next != nil:
 			op.Key = next
@@ -539,7 +539,7 @@ func (l *lane) abandon() {
 		e.contract.Cancelled()
 		l.lose(e)
 	}
-	l.running, l.hasTypes, l.hasKeyspace = nil, false, l.firstLevel >= kv.KeyspaceLevel
+	l.running, l.hasTypes, l.hasKeyspace = nil, false, l.firstLevel >= store.KeyspaceLevel
 	l.wait.served() // the next process is a new client
 	l.resumeSession()
 }

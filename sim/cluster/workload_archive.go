@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/archive"
 	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -270,7 +270,7 @@ func (r *run) verifyArchive() {
 	if err = errors.Join(append(opened.Problems(), err)...); err != nil {
 		r.failf(check.ArchivesRestore, "the archive cannot be verified: %v", err)
 	}
-	isNew := func(f kv.Flush) bool { return !slices.Contains(reported.List, f) }
+	isNew := func(f store.Flush) bool { return !slices.Contains(reported.List, f) }
 	if replayed := opened.Flushes().List; reported.Complete && slices.ContainsFunc(replayed, isNew) {
 		r.failf(check.ArchivesRestore, "the archive lists the flushes %v, but its replay finds %v", reported.List, replayed)
 	}

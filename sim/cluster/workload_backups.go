@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/backup"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -68,8 +68,8 @@ func (r *run) takeBackup(client actors.Ref) {
 }
 
 // readCut passes each key of a backup's cut to add. It reads the keys in the same way as a real backup.
-func (r *run) readCut(cut backup.Cut, spool io.ReaderAt, add func(*kv.Item)) error {
-	use := func(_ int, items iter.Seq[*kv.Item]) error {
+func (r *run) readCut(cut backup.Cut, spool io.ReaderAt, add func(*store.Item)) error {
+	use := func(_ int, items iter.Seq[*store.Item]) error {
 		for item := range items {
 			add(item)
 		}
@@ -78,15 +78,15 @@ func (r *run) readCut(cut backup.Cut, spool io.ReaderAt, add func(*kv.Item)) err
 	if streamed, err := cut.Stream(spool, r.emptyStore, use); streamed || err != nil {
 		return err
 	}
-	return cut.Replay(spool, r.emptyStore, func(p int, s *kv.Store) error { return use(p, s.Items()) })
+	return cut.Replay(spool, r.emptyStore, func(p int, s *store.Store) error { return use(p, s.Items()) })
 }
 
 // emptyStore returns the store of a partition before its first entry.
-func (r *run) emptyStore(partition int) *kv.Store {
-	s := kv.NewWithTTL(uint64(sessionTTL(r.plan)))
+func (r *run) emptyStore(partition int) *store.Store {
+	s := store.NewWithTTL(uint64(sessionTTL(r.plan)))
 	s.SetScale(scaleOf(r.plan))
 	if r.level > 0 && partition < r.places.Partitions() {
-		s.Apply(1, kv.RaisePartition(r.level, partition, r.places.Partitions()))
+		s.Apply(1, store.RaisePartition(r.level, partition, r.places.Partitions()))
 	}
 	return s
 }

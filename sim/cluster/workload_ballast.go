@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -36,10 +36,10 @@ func (r *run) startBallast() {
 	chance := r.world.Stream("ballast")
 	for _, period := range r.plan.LastingPeriods() {
 		r.world.At(max(period.From-ballastTime, 0), func() { r.addBallast(chance, capacity/ballastValues, period.From) })
-		remedy := kv.Op{Kind: kv.Clear, DB: ballastDB, OnlyDB: true}
+		remedy := store.Op{Kind: store.Clear, DB: ballastDB, OnlyDB: true}
 		if r.plan.Volume() == 0 && r.plan.Work.Evicting == 0 && chance.Chance(0.3) {
-			remedy = kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Databases: 1 << ballastDB}, eviction.AllParts)
-			r.world.At(period.To, func() { r.runEverywhere(kv.SetEvictionOp(eviction.Setting{}, eviction.AllParts)) })
+			remedy = store.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Databases: 1 << ballastDB}, eviction.AllParts)
+			r.world.At(period.To, func() { r.runEverywhere(store.SetEvictionOp(eviction.Setting{}, eviction.AllParts)) })
 		}
 		r.world.At(period.From+chance.Between(0, time.Second), func() { r.runEverywhere(remedy) })
 	}
@@ -50,14 +50,14 @@ func (r *run) addBallast(chance *sim.Stream, valueBytes int, until time.Duration
 	if r.world.Now() >= until {
 		return
 	}
-	op := kv.Op{Kind: kv.Put, DB: ballastDB, Key: fmt.Append(nil, "ballast-", r.world.Now()), Value: make([]byte, valueBytes)}
+	op := store.Op{Kind: store.Put, DB: ballastDB, Key: fmt.Append(nil, "ballast-", r.world.Now()), Value: make([]byte, valueBytes)}
 	next := func(*router.Call) { r.world.After(writePause, func() { r.addBallast(chance, valueBytes, until) }) }
-	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{op}, Timeout: time.Second, Done: next})
+	r.submitAnywhere(chance, &router.Call{Ops: []store.Op{op}, Timeout: time.Second, Done: next})
 }
 
 // runEverywhere submits an operation on all partitions, and does not wait for its result.
-func (r *run) runEverywhere(op kv.Op) {
-	call := &router.Call{Ops: []kv.Op{op}, Partition: router.Everywhere, Timeout: callerTimeout, Done: func(*router.Call) {}}
+func (r *run) runEverywhere(op store.Op) {
+	call := &router.Call{Ops: []store.Op{op}, Partition: router.Everywhere, Timeout: callerTimeout, Done: func(*router.Call) {}}
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{call}})
 }
 
@@ -68,9 +68,9 @@ func (r *run) refusedDespiteRoom(c *router.Call) bool {
 		return false
 	}
 	switch outcomeOf(c.Results) {
-	case kv.OutOfMemory:
+	case store.OutOfMemory:
 		return !slices.ContainsFunc(r.servers, r.mayLackMemory)
-	case kv.DiskFull:
+	case store.DiskFull:
 		return !slices.ContainsFunc(r.servers, r.mayBeFull)
 	}
 	return false

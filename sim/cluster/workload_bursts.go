@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -22,10 +22,10 @@ const (
 )
 
 // burst returns a transaction whose notifications take more than size bytes.
-func burst(tag string, size int) []kv.Op {
+func burst(tag string, size int) []store.Op {
 	key := append([]byte(tag), bytes.Repeat([]byte("b"), burstKeyBytes)...)
-	writes := slices.Repeat([]kv.Op{{Kind: kv.Put, Key: key}}, 1+size/burstKeyBytes)
-	return slices.Concat([]kv.Op{{Kind: kv.Begin, Key: key}}, writes, []kv.Op{{Kind: kv.Delete, Key: key}})
+	writes := slices.Repeat([]store.Op{{Kind: store.Put, Key: key}}, 1+size/burstKeyBytes)
+	return slices.Concat([]store.Op{{Kind: store.Begin, Key: key}}, writes, []store.Op{{Kind: store.Delete, Key: key}})
 }
 
 // writeBurst submits a burst, and may also publish a message in the middle of it.
@@ -55,15 +55,15 @@ func (d *drill) outlastedBurst() {
 	d.expect(d.run.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay,
 		"%s could not subscribe", watcher.name)
 	d.sleep(promptly) // until the leader knows the watcher's subscription
-	d.burstAheadOf(late, kv.Op{Kind: kv.Put, Key: []byte(check.WatchedPrefix + d.tag)})
+	d.burstAheadOf(late, store.Op{Kind: store.Put, Key: []byte(check.WatchedPrefix + d.tag)})
 	d.expectAfterBurst(watcher, 1)
 }
 
 // burstAheadOf publishes a message. Before the node late has acknowledged the message, it commits a burst that ends
 // with the operation last.
-func (d *drill) burstAheadOf(late actors.NodeID, last kv.Op) {
+func (d *drill) burstAheadOf(late actors.NodeID, last store.Op) {
 	d.run.world.Pause(late)
-	first := d.newRequest(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.run.newMessage("PUBLISH", d.tag))
+	first := d.newRequest(store.Op{Kind: store.Begin, Key: d.key("")}, d.run.newMessage("PUBLISH", d.tag))
 	second := d.newRequest(append(burst(d.tag, 4*d.run.plan.Limits.Feed), last)...)
 	d.submit(d.run.clients[0], first)
 	d.sleep(slowSync)

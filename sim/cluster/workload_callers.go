@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -40,16 +40,16 @@ const (
 // startCallers lets every client use each partition, and each feature that the workload uses.
 func (r *run) startCallers() {
 	w := &r.plan.Work
-	hasFeatures := r.allPartitionsHave(kv.Level)
+	hasFeatures := r.allPartitionsHave(store.Level)
 	mayRefuseData := r.plan.Limits.Memory+r.plan.Volume() > 0
 	for _, client := range r.clients {
 		for p := range r.partitions() {
 			// The write is a deletion, which even a full node accepts.
-			write, read := kv.Op{Kind: kv.Delete, Key: r.keyIn(p)}, kv.Op{Kind: kv.Get, Key: r.keyIn(p)}
+			write, read := store.Op{Kind: store.Delete, Key: r.keyIn(p)}, store.Op{Kind: store.Get, Key: r.keyIn(p)}
 			r.newCaller(client, fmt.Sprint("writing to partition ", p)).cycle(nil, write)
 			r.newCaller(client, fmt.Sprint("reading partition ", p)).cycle(nil, read)
 			if hasFeatures && mayRefuseData {
-				r.newCaller(client, fmt.Sprint("adding data to partition ", p)).cycle(nil, kv.Op{Kind: kv.Put, Key: r.keyIn(p), Value: []byte("x")})
+				r.newCaller(client, fmt.Sprint("adding data to partition ", p)).cycle(nil, store.Op{Kind: store.Put, Key: r.keyIn(p), Value: []byte("x")})
 			}
 			if w.Sessions > 0 {
 				r.newCaller(client, fmt.Sprint("using a session in partition ", p)).cycle(router.NewSession(router.SessionConfig{}), read, write)
@@ -94,7 +94,7 @@ func (c *caller) later(f func()) {
 }
 
 // insist repeats a call until it is answered or the callers stop.
-func (c *caller) insist(client actors.Ref, session *router.Session, ops []kv.Op, answered func()) {
+func (c *caller) insist(client actors.Ref, session *router.Session, ops []store.Op, answered func()) {
 	if c.stopped() {
 		return
 	}
@@ -119,14 +119,14 @@ func (c *caller) isService(call *router.Call) bool {
 		return true
 	case call.Err != nil:
 		return false
-	case call.Ops[0].Kind == kv.Put:
+	case call.Ops[0].Kind == store.Put:
 		return !c.run.refusedDespiteRoom(call)
 	}
-	return call.Results[0].Code != kv.DiskFull
+	return call.Results[0].Code != store.DiskFull
 }
 
 // use makes one call after the think time, and measures the wait for its answer.
-func (c *caller) use(session *router.Session, ops []kv.Op, next func()) {
+func (c *caller) use(session *router.Session, ops []store.Op, next func()) {
 	c.later(func() {
 		c.wait.begin()
 		c.insist(c.router, session, ops, func() {
@@ -137,15 +137,15 @@ func (c *caller) use(session *router.Session, ops []kv.Op, next func()) {
 }
 
 // cycle runs some operations in turn, repeatedly.
-func (c *caller) cycle(session *router.Session, ops ...kv.Op) {
-	c.use(session, []kv.Op{ops[0]}, func() { c.cycle(session, slices.Concat(ops[1:], ops[:1])...) })
+func (c *caller) cycle(session *router.Session, ops ...store.Op) {
+	c.use(session, []store.Op{ops[0]}, func() { c.cycle(session, slices.Concat(ops[1:], ops[:1])...) })
 }
 
 // writeAcross writes to two partitions at once, which needs the coordinator.
 func (c *caller) writeAcross() {
 	first := c.chance.IntN(c.run.partitions())
 	second := (first + 1) % c.run.partitions()
-	c.use(nil, []kv.Op{{Kind: kv.Delete, Key: c.run.keyIn(first)}, {Kind: kv.Delete, Key: c.run.keyIn(second)}}, c.writeAcross)
+	c.use(nil, []store.Op{{Kind: store.Delete, Key: c.run.keyIn(first)}, {Kind: store.Delete, Key: c.run.keyIn(second)}}, c.writeAcross)
 }
 
 // partner returns the client that sends this caller its jobs and messages.
@@ -164,7 +164,7 @@ func (c *caller) consume() {
 			return
 		}
 		pushed, popped := false, false
-		pop = &router.Call{Ops: []kv.Op{doOp("BLPOP", queue, "0")}, Block: true, Timeout: callerTimeout}
+		pop = &router.Call{Ops: []store.Op{doOp("BLPOP", queue, "0")}, Block: true, Timeout: callerTimeout}
 		pop.Done = func(call *router.Call) {
 			popped = true
 			if call.Err == nil && pushed {
@@ -176,7 +176,7 @@ func (c *caller) consume() {
 		c.later(func() {
 			if pushed = !popped; pushed {
 				c.wait.begin()
-				c.insist(c.partner(), nil, []kv.Op{doOp("RPUSH", queue, "job")}, func() {})
+				c.insist(c.partner(), nil, []store.Op{doOp("RPUSH", queue, "job")}, func() {})
 			}
 		})
 	}
@@ -225,7 +225,7 @@ func (l *listener) subscribe() {
 // subscriber at that moment.
 func (l *listener) publish() {
 	l.wait.begin()
-	l.insist(l.partner(), nil, []kv.Op{l.run.newMessage("PUBLISH", l.channel)}, func() {
+	l.insist(l.partner(), nil, []store.Op{l.run.newMessage("PUBLISH", l.channel)}, func() {
 		l.run.world.After(probeAgain, func() {
 			if l.wait.waiting {
 				l.publish()

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 )
 
@@ -101,13 +101,13 @@ func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
 	}
 	e := drawTag(pool, chance)
 	if expiring && l.chance.Chance(0.03) {
-		e.ops = []kv.Op{{Kind: kv.Scan, Key: e.name, End: append(slices.Clone(e.name), '~')}}
+		e.ops = []store.Op{{Kind: store.Scan, Key: e.name, End: append(slices.Clone(e.name), '~')}}
 		return e
 	}
 	commands := 1
 	if l.chance.Chance(0.2) {
 		commands = 2 + l.chance.IntN(2)
-		e.ops = []kv.Op{l.drawCommand(e, "MULTI key")}
+		e.ops = []store.Op{l.drawCommand(e, "MULTI key")}
 		for range l.chance.IntN(3) {
 			e.ops = append(e.ops, l.drawCommand(e, "REQUIRE key"))
 		}
@@ -169,7 +169,7 @@ func (l *lane) drawQueued() *operation {
 	case l.chance.Chance(0.005):
 		templates = []string{"SET key unique"}
 	}
-	e.ops, e.pipelined = []kv.Op{l.drawCommand(e, pick(l, templates))}, !e.blocks
+	e.ops, e.pipelined = []store.Op{l.drawCommand(e, pick(l, templates))}, !e.blocks
 	if e.blocks && len(e.ops[0].Args) == 3 && l.chance.Chance(0.5) {
 		l.addTwin(e, q.consume[0])
 	}
@@ -183,7 +183,7 @@ func (l *lane) addTwin(e *operation, template string) {
 	twin.key = (e.key + len(queues)) % len(e.pool.slots)
 	twin.name = e.pool.use(twin.key)
 	if l.locate(twin.name) != l.locate(e.name) {
-		twin.ops = []kv.Op{l.drawCommand(&twin, template)}
+		twin.ops = []store.Op{l.drawCommand(&twin, template)}
 		e.twin = &twin
 	}
 }
@@ -206,37 +206,37 @@ func (l *lane) drawTime(longest time.Duration) time.Duration {
 
 // drawCommand turns a template into an operation, as the Redis server does with a command. The pseudo-command REQUIRE
 // is the check that EXEC makes for a watched key.
-func (l *lane) drawCommand(e *operation, template string) kv.Op {
+func (l *lane) drawCommand(e *operation, template string) store.Op {
 	args := l.expand(e, template)
 	key, option := []byte(args[1]), args[len(args)-1]
 	switch args[0] {
 	case "GET":
-		return kv.Op{Kind: kv.Get, Key: key}
+		return store.Op{Kind: store.Get, Key: key}
 	case "SET":
-		return kv.Op{Kind: kv.Put, Key: key, Value: []byte(args[2]), KeepTTL: option == "KEEPTTL"}
+		return store.Op{Kind: store.Put, Key: key, Value: []byte(args[2]), KeepTTL: option == "KEEPTTL"}
 	case "PSETEX":
-		op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte(args[3])}
+		op := store.Op{Kind: store.PutExpiring, Key: key, Value: []byte(args[3])}
 		op.TTL, _ = strconv.ParseInt(args[2], 10, 64)
 		if option == "NX" {
-			op.If = kv.IfAbsent
+			op.If = store.IfAbsent
 		}
 		return op
 	case "INCR":
-		return kv.Op{Kind: kv.Add, Key: key, Delta: 1}
+		return store.Op{Kind: store.Add, Key: key, Delta: 1}
 	case "APPEND":
-		return kv.Op{Kind: kv.Append, Key: key, Value: []byte(args[2])}
+		return store.Op{Kind: store.Append, Key: key, Value: []byte(args[2])}
 	case "SETRANGE": // this write exceeds the size limit, which ends its batch
-		return kv.Op{Kind: kv.Overwrite, Key: key, Value: []byte(args[2]), Offset: kv.MaxLongBytes + 1}
+		return store.Op{Kind: store.Overwrite, Key: key, Value: []byte(args[2]), Offset: store.MaxLongBytes + 1}
 	case "DEL":
-		return kv.Op{Kind: kv.Delete, Key: key}
+		return store.Op{Kind: store.Delete, Key: key}
 	case "WATCH":
 		e.watches = len(e.ops) == 0 // inside a transaction, it acts as EXISTS
-		return kv.Op{Kind: kv.Exists, Key: key}
+		return store.Op{Kind: store.Exists, Key: key}
 	case "MULTI":
-		return kv.Op{Kind: kv.Begin, Key: key}
+		return store.Op{Kind: store.Begin, Key: key}
 	case "REQUIRE":
 		w := l.watched[args[1]]
-		return kv.Op{Kind: kv.Require, Key: key, Version: w.version, Since: w.stamp}
+		return store.Op{Kind: store.Require, Key: key, Version: w.version, Since: w.stamp}
 	}
 	op := doOp(args...)
 	op.RESP3 = l.clientNumber()%2 == 0
@@ -244,12 +244,12 @@ func (l *lane) drawCommand(e *operation, template string) kv.Op {
 }
 
 // doOp returns the operation of a Redis command.
-func doOp(words ...string) kv.Op {
+func doOp(words ...string) store.Op {
 	args := make([][]byte, len(words))
 	for i, word := range words {
 		args[i] = []byte(word)
 	}
-	return kv.DoOp(args)
+	return store.DoOp(args)
 }
 
 // expand returns the words of a template, with the lower-case words filled in. A tag has two keys. A word that begins
@@ -278,7 +278,7 @@ func (l *lane) expand(e *operation, template string) (args []string) {
 			long := word == "job" && l.chance.Chance(l.plan.Work.Long/10)
 			word = fmt.Sprintf("%s%d.%d%d", l.stem, l.turns, len(e.ops), i)
 			if long {
-				word += strings.Repeat(".", kv.MaxRememberedReply)
+				word += strings.Repeat(".", store.MaxRememberedReply)
 			}
 		case "names":
 			word = l.drawMany("n%d ")

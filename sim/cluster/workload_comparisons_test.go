@@ -3,7 +3,7 @@ package cluster
 import (
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -16,7 +16,7 @@ func TestEveryFaultMeetsComparisons(t *testing.T) {
 		for seed := range sim.Seed(16) {
 			r := newRun(plan.Draw(scenario, seed))
 			for _, strike := range r.plan.Strikes {
-				met[strike.Kind] = met[strike.Kind] || r.elastic() || r.level >= kv.FidelityLevel
+				met[strike.Kind] = met[strike.Kind] || r.elastic() || r.level >= store.FidelityLevel
 			}
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -36,32 +36,32 @@ func (l *lane) drawInDatabases() *operation {
 	e := drawTag(l.keys.databases, l.chance)
 	switch r := databaseRepertoires[e.key%len(databaseRepertoires)]; {
 	case l.chance.Chance(wholeDatabaseShare) && l.outcomes.lostSwaps < maxLostSwaps:
-		e.ops = []kv.Op{pick(l, []kv.Op{
-			{Kind: kv.Swap, DB: check.Databases[1], OtherDB: check.Databases[2]},
-			{Kind: kv.Swap, DB: check.Databases[2], OtherDB: check.Databases[1]},
-			{Kind: kv.Clear, OnlyDB: true, DB: pick(l, check.Databases[1:])},
+		e.ops = []store.Op{pick(l, []store.Op{
+			{Kind: store.Swap, DB: check.Databases[1], OtherDB: check.Databases[2]},
+			{Kind: store.Swap, DB: check.Databases[2], OtherDB: check.Databases[1]},
+			{Kind: store.Clear, OnlyDB: true, DB: pick(l, check.Databases[1:])},
 		})}
 		e.ops[0].Key = e.name
 		return e
 	case r.large != nil && l.number > 0 && l.chance.Chance(0.1):
 		e.blocks, e.wait = true, l.drawTime(longestWait/4)
-		e.ops = []kv.Op{l.drawInDatabase(e, pick(l, check.Databases), "BLPOP same timeout")}
+		e.ops = []store.Op{l.drawInDatabase(e, pick(l, check.Databases), "BLPOP same timeout")}
 		return e
 	case l.chance.Chance(0.3):
-		e.ops = []kv.Op{l.drawInDatabase(e, 0, "MULTI same")}
+		e.ops = []store.Op{l.drawInDatabase(e, 0, "MULTI same")}
 		if l.chance.Chance(0.5) {
 			e.ops = append(e.ops, l.drawInDatabase(e, l.watched[string(e.ops[0].Key)].db, "REQUIRE same"))
 		}
 		e.ops = append(e.ops, l.drawOnName(e, r), l.drawOnName(e, r))
 	default:
-		e.ops = []kv.Op{l.drawOnName(e, r)}
+		e.ops = []store.Op{l.drawOnName(e, r)}
 	}
 	e.pipelined = !e.watches
 	return e
 }
 
 // drawOnName draws a database and a command in it.
-func (l *lane) drawOnName(e *operation, r repertoire) kv.Op {
+func (l *lane) drawOnName(e *operation, r repertoire) store.Op {
 	db, templates := pick(l, check.Databases), r.writes
 	switch {
 	case l.chance.Chance(l.plan.Work.Reads):
@@ -76,7 +76,7 @@ func (l *lane) drawOnName(e *operation, r repertoire) kv.Op {
 	return l.drawInDatabase(e, db, pick(l, templates))
 }
 
-func (l *lane) drawInDatabase(e *operation, db uint8, template string) kv.Op {
+func (l *lane) drawInDatabase(e *operation, db uint8, template string) store.Op {
 	others := slices.DeleteFunc(slices.Clone(check.Databases), func(other uint8) bool { return other == db })
 	words := strings.NewReplacer("same", string(e.name)+"a", "elsewhere", fmt.Sprint(pick(l, others)))
 	op := l.drawCommand(e, words.Replace(template))
@@ -102,7 +102,7 @@ func (r *run) checkDatabaseDrills() {
 // waitInDatabases checks that a waiter gets the elements that any command adds to the waiter's database, and nothing
 // else.
 func (d *drill) waitInDatabases() {
-	in := func(db uint8, command string) kv.Op {
+	in := func(db uint8, command string) store.Op {
 		op := d.op(command)
 		op.DB = db
 		return op
@@ -114,10 +114,10 @@ func (d *drill) waitInDatabases() {
 		return q
 	}
 	earlier := wait(0)
-	for i, bring := range [][]kv.Op{
+	for i, bring := range [][]store.Op{
 		{in(1, "RPUSH $a job-1")},
 		{in(2, "RPUSH $a job-2"), in(2, "MOVE $a 1")},
-		{in(2, "RPUSH $a job-3"), {Kind: kv.Swap, DB: 2, OtherDB: 1}},
+		{in(2, "RPUSH $a job-3"), {Kind: store.Swap, DB: 2, OtherDB: 1}},
 	} {
 		waiter := wait(1)
 		for _, op := range bring {

@@ -2,8 +2,8 @@ package cluster
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -24,7 +24,7 @@ func (l *lane) tryDirectly(e *operation) bool {
 		return false
 	}
 	partition := e.partitions[0]
-	read := &router.DirectRead{ShortRead: kv.ShortRead{Ops: e.ops}, Session: e.call.Session}
+	read := &router.DirectRead{ShortRead: store.ShortRead{Ops: e.ops}, Session: e.call.Session}
 	servers := l.servers()
 	first := chance.IntN(len(servers))
 	for i := range servers {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -70,34 +70,34 @@ func (r *run) changeEviction(chance *sim.Stream) {
 		parts = eviction.PrefixesPart
 	}
 	r.submitAnywhere(chance, &router.Call{
-		Ops: []kv.Op{kv.SetEvictionOp(s, parts)}, Partition: router.Everywhere, Timeout: usualTimeout, Done: func(*router.Call) {},
+		Ops: []store.Op{store.SetEvictionOp(s, parts)}, Partition: router.Everywhere, Timeout: usualTimeout, Done: func(*router.Call) {},
 	})
 }
 
 // useEvictedKeys reads a key, or writes keys with a single command, in a script, or in a transaction that may span partitions.
 func (r *run) useEvictedKeys(chance *sim.Stream) {
 	db := uint8(firstEvictedDB + chance.IntN(2))
-	write := func() kv.Op {
+	write := func() store.Op {
 		key := fmt.Append(nil, evictedPrefixes[chance.IntN(2)], chance.IntN(evictedNames))
-		op := kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, r.plan.Limits.Memory/valuesPerLimit)}
+		op := store.Op{Kind: store.Put, Key: key, Value: make([]byte, r.plan.Limits.Memory/valuesPerLimit)}
 		if chance.Chance(0.7) {
-			op.Kind, op.TTL = kv.PutExpiring, chance.Between(time.Second, time.Minute).Milliseconds()
+			op.Kind, op.TTL = store.PutExpiring, chance.Between(time.Second, time.Minute).Milliseconds()
 		}
 		return op
 	}
 	first := write()
-	ops := []kv.Op{first}
+	ops := []store.Op{first}
 	switch chance.IntN(8) {
 	case 0:
-		ops = []kv.Op{{Kind: kv.Begin, Key: first.Key}, first, write()}
+		ops = []store.Op{{Kind: store.Begin, Key: first.Key}, first, write()}
 	case 1:
 		ops[0] = publishScript.Op([][]byte{first.Key, []byte("SET"), first.Key, first.Value}, 1, false)
 	case 2:
 		ops[0] = doOp("PERSIST", string(first.Key))
 	case 3, 4:
-		ops[0] = kv.Op{Kind: kv.Get, Key: first.Key}
+		ops[0] = store.Op{Kind: store.Get, Key: first.Key}
 	}
-	kv.SetDB(ops, db)
+	store.SetDB(ops, db)
 	r.submitAnywhere(chance, &router.Call{Ops: ops, Timeout: usualTimeout, Done: func(*router.Call) {}})
 }
 
@@ -109,9 +109,9 @@ func (r *run) checkEviction() {
 		return
 	}
 	r.checkEvictionSettings()
-	everywhere := func(op kv.Op) { r.insist(check.EvictionMakesRoom, router.Everywhere, op, kv.OK) }
-	defer everywhere(kv.Op{Kind: kv.Clear})
-	defer everywhere(kv.SetEvictionOp(eviction.Setting{}, eviction.AllParts))
+	everywhere := func(op store.Op) { r.insist(check.EvictionMakesRoom, router.Everywhere, op, store.OK) }
+	defer everywhere(store.Op{Kind: store.Clear})
+	defer everywhere(store.SetEvictionOp(eviction.Setting{}, eviction.AllParts))
 	limit := r.plan.Limits.Memory
 	if limit == 0 || r.plan.Volume() > 0 {
 		return
@@ -119,19 +119,19 @@ func (r *run) checkEviction() {
 	r.checkRoomUnderLastSetting()
 	setting := eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}
 	if !r.leavesRoom(setting) {
-		everywhere(kv.Op{Kind: kv.Clear})
+		everywhere(store.Op{Kind: store.Clear})
 	}
-	everywhere(kv.SetEvictionOp(setting, eviction.AllParts))
+	everywhere(store.SetEvictionOp(setting, eviction.AllParts))
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
 	halfLimit := func(name ...any) *router.Call {
 		key := fmt.Append([]byte(evictedPrefix), name...)
-		return &router.Call{Ops: []kv.Op{{Kind: kv.Overwrite, Key: key, Offset: int64(limit / 2), Value: []byte("x")}}}
+		return &router.Call{Ops: []store.Op{{Kind: store.Overwrite, Key: key, Offset: int64(limit / 2), Value: []byte("x")}}}
 	}
 	r.expectRoom(halfLimit("tracked"))
 	c := r.connect(r.servers[0])
 	defer c.close()
 	c.cache = &cache{}
-	cached := c.read(kv.Op{Kind: kv.Get, Key: []byte(evictedPrefix + "tracked")}, func(call *router.Call) {
+	cached := c.read(store.Op{Kind: store.Get, Key: []byte(evictedPrefix + "tracked")}, func(call *router.Call) {
 		r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{call}})
 	})
 	r.waitFor(func() bool { return cached.replied }, usualTimeout)
@@ -146,13 +146,13 @@ func (r *run) checkEviction() {
 		}
 		r.expectRoom(calls...)
 		key := []byte("queue")
-		r.expectRoom(&router.Call{Ops: []kv.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
+		r.expectRoom(&router.Call{Ops: []store.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
 	}
 	if jobs := r.ask(0, doOp("LLEN", "queue")); !r.over() && receivers(jobs) != bursts {
 		r.failf(check.EvictionMakesRoom, "a queue outside the scope has %q of its %d jobs", jobs.Value, bursts)
 	}
 	isCoherent := func() bool {
-		exists := r.peek(r.locate(cached.read.Key), kv.Op{Kind: kv.Exists, Key: cached.read.Key}) // its value may be too long for a peek
+		exists := r.peek(r.locate(cached.read.Key), store.Op{Kind: store.Exists, Key: cached.read.Key}) // its value may be too long for a peek
 		return c.ended || !cached.replied || cached.value == nil || exists.Number == 1 || !slices.Contains(c.cache.entries, cached)
 	}
 	if !r.eventually(healLimit, isCoherent) {
@@ -168,16 +168,16 @@ func (r *run) checkEvictionInEveryDatabase() {
 	const writes, writesPerLimit, oldAge = 8, 6, 10 * time.Second
 	chance := r.world.Stream("eviction in every database")
 	setting := eviction.Setting{Policy: eviction.Policy(1 + chance.IntN(int(eviction.AllKeysLRM))), Prefixes: []string{evictedPrefix}}
-	r.insist(check.EvictionMakesRoom, router.Everywhere, kv.Op{Kind: kv.Clear}, kv.OK)
-	r.insist(check.EvictionMakesRoom, router.Everywhere, kv.SetEvictionOp(setting, eviction.AllParts), kv.OK)
+	r.insist(check.EvictionMakesRoom, router.Everywhere, store.Op{Kind: store.Clear}, store.OK)
+	r.insist(check.EvictionMakesRoom, router.Everywhere, store.SetEvictionOp(setting, eviction.AllParts), store.OK)
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
 	value := make([]byte, r.plan.Limits.Memory/writesPerLimit)
-	first, stride := chance.IntN(kv.Databases), 1+2*chance.IntN(kv.Databases/2)
-	for turn := range kv.Databases {
-		db := uint8((first + turn*stride) % kv.Databases)
+	first, stride := chance.IntN(store.Databases), 1+2*chance.IntN(store.Databases/2)
+	for turn := range store.Databases {
+		db := uint8((first + turn*stride) % store.Databases)
 		for i := range writes {
 			key := fmt.Append(nil, evictedPrefix, "{all}", i)
-			r.expectRoom(&router.Call{Ops: []kv.Op{{Kind: kv.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
+			r.expectRoom(&router.Call{Ops: []store.Op{{Kind: store.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
 		}
 		if turn == 0 {
 			r.world.RunUntil(r.over, oldAge)
@@ -199,19 +199,21 @@ func (r *run) checkWritesThatNeverFit() {
 	}
 	r.world.RunUntil(r.over, time.Second) // earlier writes may still cause evictions
 	limit, key, other := r.plan.Limits.Memory, []byte(evictedPrefix+"{huge}a"), []byte(evictedPrefix+"{huge}b")
-	padded := func(key []byte, bytes int) kv.Op {
-		return kv.Op{Kind: kv.Overwrite, Key: key, Offset: int64(bytes), Value: []byte("x")}
+	padded := func(key []byte, bytes int) store.Op {
+		return store.Op{Kind: store.Overwrite, Key: key, Offset: int64(bytes), Value: []byte("x")}
 	}
-	put := func(key []byte, bytes int) kv.Op { return kv.Op{Kind: kv.Put, Key: key, Value: make([]byte, bytes)} }
+	put := func(key []byte, bytes int) store.Op {
+		return store.Op{Kind: store.Put, Key: key, Value: make([]byte, bytes)}
+	}
 	elsewhere := put(r.keyIn(r.partitions()-1), 1)
-	for _, ops := range [][]kv.Op{
+	for _, ops := range [][]store.Op{
 		{put(key, 2*limit)},
 		{padded(key, 2*limit)},
 		{doOp("RPUSH", string(key), string(make([]byte, 2*limit)))},
 		{publishScript.Op([][]byte{key, []byte("SET"), key, make([]byte, 2*limit)}, 1, false)},
-		{{Kind: kv.Begin, Key: key}, padded(key, limit*3/4), padded(other, limit*3/4)},
+		{{Kind: store.Begin, Key: key}, padded(key, limit*3/4), padded(other, limit*3/4)},
 		{elsewhere, put(key, limit*3/4), put(other, limit*3/4)},
-		{{Kind: kv.Begin, Key: key}, elsewhere, padded(key, 2*limit)},
+		{{Kind: store.Begin, Key: key}, elsewhere, padded(key, 2*limit)},
 	} {
 		r.expectNeverFits(ops)
 	}
@@ -219,7 +221,7 @@ func (r *run) checkWritesThatNeverFit() {
 
 // expectNeverFits checks that a write is refused and evicts nothing. Keys that move can take their new partition above its
 // quota, so the write is repeated if keys were evicted while the layout changed.
-func (r *run) expectNeverFits(ops []kv.Op) {
+func (r *run) expectNeverFits(ops []store.Op) {
 	evicted, layout, call := r.monitor.contract.Evictions(), r.layout(), &router.Call{Ops: ops}
 	results := r.call(call)
 	if r.over() || len(results) == 0 {
@@ -227,7 +229,7 @@ func (r *run) expectNeverFits(ops []kv.Op) {
 	}
 	r.world.RunUntil(r.over, 200*time.Millisecond)
 	evicted = r.monitor.contract.Evictions() - evicted
-	switch isRefused := outcomeOf(results) == kv.OutOfMemory; {
+	switch isRefused := outcomeOf(results) == store.OutOfMemory; {
 	case isRefused && evicted == 0:
 	case isRefused && r.layout().Number != layout.Number:
 		r.world.RunUntil(r.over, time.Second)
@@ -252,7 +254,7 @@ func (r *run) checkRoomUnderLastSetting() {
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
 	for i := range writes {
 		key, value := fmt.Append(nil, setting.Prefixes[0], "-late-", i), make([]byte, 2*r.plan.Limits.Memory/writes)
-		r.expectRoom(&router.Call{Ops: []kv.Op{{Kind: kv.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
+		r.expectRoom(&router.Call{Ops: []store.Op{{Kind: store.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
 	}
 }
 
@@ -275,10 +277,10 @@ func (r *run) checkEvictionSettings() {
 	for p := range r.partitions() {
 		var got, want eviction.Setting
 		agrees := func() bool {
-			result := r.ask(p, kv.Op{Kind: kv.GetEviction})
+			result := r.ask(p, store.Op{Kind: store.GetEviction})
 			got, _ = result.Eviction()
 			want = r.monitor.contract.Eviction()
-			return result.Code == kv.OK && reflect.DeepEqual(got, want)
+			return result.Code == store.OK && reflect.DeepEqual(got, want)
 		}
 		if !r.eventually(healLimit, agrees) {
 			r.failf(check.EvictionsPermitted, "%v has the policy %v for %s instead of %v for %s", groupAt(p), got.Policy, got.Scope(), want.Policy, want.Scope())
@@ -295,7 +297,7 @@ func (r *run) expectRoom(calls ...*router.Call) {
 	r.world.Send(r.clients[0], router.Submit{Calls: calls})
 	r.waitFor(func() bool { return unanswered == 0 }, healLimit)
 	for _, c := range calls {
-		if !r.over() && (len(c.Results) == 0 || outcomeOf(c.Results) != kv.OK) {
+		if !r.over() && (len(c.Results) == 0 || outcomeOf(c.Results) != store.OK) {
 			r.failf(check.EvictionMakesRoom, "a write failed although keys could be evicted: %v, %v\nrequest: %v", c.Results, c.Err, c)
 		}
 	}

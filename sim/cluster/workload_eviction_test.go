@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -27,14 +27,14 @@ func (alwaysEvicting) StartApply(raft.Entry) peer.Job { return nil }
 
 // Apply replaces every setting by one that covers the whole cache.
 func (s alwaysEvicting) Apply(e raft.Entry) []byte {
-	if c, err := kv.DecodeCommand(e.Data); err == nil && len(c.Ops) == 1 && c.Ops[0].Kind == kv.SetEviction {
-		c.Ops[0] = kv.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}, eviction.AllParts)
+	if c, err := store.DecodeCommand(e.Data); err == nil && len(c.Ops) == 1 && c.Ops[0].Kind == store.SetEviction {
+		c.Ops[0] = store.SetEvictionOp(eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}, eviction.AllParts)
 		e.Data = c.AppendTo(nil)
 	}
 	return s.Store.Apply(e)
 }
 
-func (s alwaysEvicting) Items() iter.Seq[*kv.Item] { return node.StoreOf(s.Store).Items() }
+func (s alwaysEvicting) Items() iter.Seq[*store.Item] { return node.StoreOf(s.Store).Items() }
 
 func TestPlantedBugsOfEviction(t *testing.T) {
 	skipIfShort(t)

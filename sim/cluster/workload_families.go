@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -219,7 +219,7 @@ func (l *lane) drawOnFamily() *operation {
 func (l *lane) drawSpanning(e *operation) {
 	// Stream readers rely on a stream that only grows, and no job may vanish. So plans with those do not flush.
 	if w := &l.plan.Work; w.Databases > 0 && w.Streams+w.Jobs == 0 && l.outcomes.lostSwaps < maxLostSwaps && l.chance.Chance(flushAllShare) {
-		e.ops = []kv.Op{{Kind: kv.Clear, Key: e.name}}
+		e.ops = []store.Op{{Kind: store.Clear, Key: e.name}}
 		return
 	}
 	r := spanningRepertoires[e.key%len(spanningRepertoires)]
@@ -259,7 +259,7 @@ func (l *lane) drawOnAccounts(e *operation) {
 	reads := l.chance.Chance(l.family.reads)
 	switch {
 	case reads && l.chance.Chance(0.15):
-		e.ops = []kv.Op{l.drawFamilyScript(e, "read")}
+		e.ops = []store.Op{l.drawFamilyScript(e, "read")}
 	case reads:
 		l.addCommands(e, pick(l, []string{"", "", "MULTI $1; "})+pick(l, balanceReads))
 	case l.watching != "" && strings.HasPrefix(l.watching, string(e.name)):
@@ -269,7 +269,7 @@ func (l *lane) drawOnAccounts(e *operation) {
 		l.addCommands(e, "WATCH $1")
 		l.watching = string(e.ops[0].Key)
 	case l.chance.Chance(0.4):
-		e.ops = []kv.Op{l.drawFamilyScript(e, pick(l, familyEndings))}
+		e.ops = []store.Op{l.drawFamilyScript(e, pick(l, familyEndings))}
 	case l.chance.Chance(0.2):
 		l.addCommands(e, "MULTI $1; "+plainTransfer)
 		e.ops = append(e.ops, l.drawFamilyScript(e, pick(l, familyEndings)))
@@ -286,7 +286,7 @@ func (l *lane) drawOnAccounts(e *operation) {
 var familyEndings = []string{"return", "return", "return", "return", "return", "return", "raise", "exhaust"}
 
 // drawFamilyScript generates a transfer by a script that declares both accounts, only the first, or none.
-func (l *lane) drawFamilyScript(e *operation, ending string) kv.Op {
+func (l *lane) drawFamilyScript(e *operation, ending string) store.Op {
 	keys, declared := l.shuffledKeys(e)[:2], pick(l, []int{2, 2, 1, 1, 0})
 	words := slices.Concat(keys[:declared], l.expand(e, ending+" balance number none unique"), keys)
 	op := l.drawScriptText(check.UndeclaredTransferScript).Op(doOp(words...).Args, declared, ending == "read")
@@ -332,14 +332,14 @@ func (l *lane) drawOnDatabases(e *operation) {
 	first := l.chance.IntN(2)
 	for i := range e.ops {
 		e.ops[i].DB = pair[first]
-		if e.ops[i].Kind == kv.Swap {
+		if e.ops[i].Kind == store.Swap {
 			e.ops[i].OtherDB = pair[1-first]
 		}
 	}
 }
 
 // keylessOps are the operations of the commands on whole databases.
-var keylessOps = map[string]kv.Op{"DBSIZE": {Kind: kv.Size}, "SWAPDB": {Kind: kv.Swap}, "FLUSHDB": {Kind: kv.Clear, OnlyDB: true}}
+var keylessOps = map[string]store.Op{"DBSIZE": {Kind: store.Size}, "SWAPDB": {Kind: store.Swap}, "FLUSHDB": {Kind: store.Clear, OnlyDB: true}}
 
 // addCommands appends the commands of a template to the operations of e.
 func (l *lane) addCommands(e *operation, template string) {
@@ -386,7 +386,7 @@ func (l *lane) partitionsOf(e *operation) (list []int) {
 
 // everywhere reports whether e affects whole databases in all partitions.
 func (e *operation) everywhere() bool {
-	return e.inAll || (e.onFamily && slices.ContainsFunc(e.ops, func(op kv.Op) bool { return op.Keyless() }))
+	return e.inAll || (e.onFamily && slices.ContainsFunc(e.ops, func(op store.Op) bool { return op.Keyless() }))
 }
 
 // spans reports whether the declared keys of e lie in several partitions.
@@ -401,7 +401,7 @@ func (l *lane) maySpan(e *operation) bool {
 
 // mayRunInRound reports whether the coordinator may run e.
 func (l *lane) mayRunInRound(e *operation) bool {
-	mayLeavePartition := l.maySpan(e) || e.twin != nil || kv.HasScript(e.ops)
+	mayLeavePartition := l.maySpan(e) || e.twin != nil || store.HasScript(e.ops)
 	return l.plan.MostPartitions() > 1 && (e.ordered || mayLeavePartition)
 }
 

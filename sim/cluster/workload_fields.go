@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -34,7 +34,7 @@ var (
 func (l *lane) drawExtended() *operation {
 	e, commands := drawTag(l.keys.extended, l.chance), 1
 	if l.chance.Chance(0.2) {
-		e.ops, commands = []kv.Op{l.drawCommand(e, "MULTI key")}, 2
+		e.ops, commands = []store.Op{l.drawCommand(e, "MULTI key")}, 2
 	}
 	for range commands {
 		templates := extendedTemplates[e.key%len(extendedTemplates)]
@@ -68,7 +68,7 @@ func (r *run) checkFieldDrills() {
 
 // putExpiringFields stores a hash with one permanent field and n expiring fields, which are numbered from 1000. It
 // returns the operation with which a transaction checks a WATCH of the hash.
-func (d *drill) putExpiringFields(key string, n int, ttl time.Duration) (require kv.Op) {
+func (d *drill) putExpiringFields(key string, n int, ttl time.Duration) (require store.Op) {
 	for from := 0; from < n; from += manyFields {
 		var names []string
 		for i := range manyFields {
@@ -77,12 +77,12 @@ func (d *drill) putExpiringFields(key string, n int, ttl time.Duration) (require
 		d.do(d.op("HSET $"+key+" "+strings.Join(names, " 5 ")+" 5 lasting 5"),
 			d.op(fmt.Sprintf("HPEXPIRE $%s %d FIELDS %d %s", key, ttl.Milliseconds(), manyFields, strings.Join(names, " "))))
 	}
-	d.cleanup = append(d.cleanup, func() { d.do(kv.Op{Kind: kv.Delete, Key: d.key(key)}) })
-	return kv.Op{Kind: kv.Require, Key: d.key(key), Version: d.do(kv.Op{Kind: kv.Exists, Key: d.key(key)})[0].Version}
+	d.cleanup = append(d.cleanup, func() { d.do(store.Op{Kind: store.Delete, Key: d.key(key)}) })
+	return store.Op{Kind: store.Require, Key: d.key(key), Version: d.do(store.Op{Kind: store.Exists, Key: d.key(key)})[0].Version}
 }
 
 // numbers returns the integers in the replies of Redis commands.
-func numbers(results ...kv.Result) (text string) {
+func numbers(results ...store.Result) (text string) {
 	for _, r := range results {
 		for _, line := range strings.Fields(string(r.Value)) {
 			if n, ok := strings.CutPrefix(line, ":"); ok {
@@ -108,8 +108,8 @@ func (d *drill) watchExpiredFields() {
 	d.putExpiringFields("a", manyFields, promptly)
 	require := d.putExpiringFields("b", manyFields, promptly)
 	d.sleep(promptly + 2*time.Millisecond)
-	results := d.do(kv.Op{Kind: kv.Begin, Key: d.key("a")}, kv.Op{Kind: kv.Put, Key: d.key("a"), Value: []byte("undone")}, require)
-	d.expect(results[2].Code == kv.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields expired: %v", results)
+	results := d.do(store.Op{Kind: store.Begin, Key: d.key("a")}, store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte("undone")}, require)
+	d.expect(results[2].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields expired: %v", results)
 	results = d.do(d.op("HLEN $a"))
 	d.expect(numbers(results...) == "1", check.Linearizability, "a failed transaction has replaced a hash: %v", results)
 }
@@ -120,9 +120,9 @@ func (d *drill) expireFieldsIdly() {
 	d.sleep(promptly + expiryLag + promptly)
 	got, want := numbers(d.run.peek(d.partition, d.op("MEMORY USAGE $a"))), numbers(d.run.peek(d.partition, d.op("MEMORY USAGE $b")))
 	d.expect(got == want, check.ExpiredRemoved, "a hash takes %s bytes instead of %s, %v after its fields expired", got, want, expiryLag+promptly)
-	results := d.do(kv.Op{Kind: kv.Begin, Key: d.key("a")}, require)
-	d.expect(results[1].Code == kv.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields were removed: %v", results)
-	d.do(kv.Op{Kind: kv.Delete, Key: d.key("b")})
+	results := d.do(store.Op{Kind: store.Begin, Key: d.key("a")}, require)
+	d.expect(results[1].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields were removed: %v", results)
+	d.do(store.Op{Kind: store.Delete, Key: d.key("b")})
 }
 
 // returnAfterFieldsExpired sets the clocks back while most expired fields are still stored.
@@ -130,7 +130,7 @@ func (d *drill) returnAfterFieldsExpired() {
 	d.putExpiringFields("a", veryManyFields, 30*time.Second)
 	d.sleep(promptly) // waits for an upload's acknowledgement to commit, which would be mistaken for the next entry
 	undo, entries := d.shiftClocks(40*time.Second, d.run.servers...), d.run.monitor.consensus.Committed(d.group())
-	d.submit(d.run.clients[0], d.newRequest(kv.Op{Kind: kv.Delete, Key: d.key("other")}))
+	d.submit(d.run.clients[0], d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")}))
 	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
 	count := numbers(d.run.peek(d.partition, d.op("HLEN $a")))
 	d.expect(count == "1", check.ExpiryOnTime, "a hash has %s fields after all but one expired", count)

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -33,7 +33,7 @@ func (r *run) fillPartitions() {
 	if r.monitor.healed {
 		return
 	}
-	if !r.allPartitionsHave(kv.Level) {
+	if !r.allPartitionsHave(store.Level) {
 		r.world.After(probeAgain, r.fillPartitions)
 		return
 	}
@@ -61,8 +61,8 @@ func (r *run) fillPartitions() {
 	var calls []*router.Call
 	for p, count := range counts {
 		for i := range count {
-			op := kv.Op{Kind: kv.Put, DB: ballastDB, Key: fmt.Appendf(nil, "{%s}fill-%d", r.keyIn(p), i), Value: value}
-			calls = append(calls, &router.Call{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: func(*router.Call) {}})
+			op := store.Op{Kind: store.Put, DB: ballastDB, Key: fmt.Appendf(nil, "{%s}fill-%d", r.keyIn(p), i), Value: value}
+			calls = append(calls, &router.Call{Ops: []store.Op{op}, Timeout: usualTimeout, Done: func(*router.Call) {}})
 		}
 	}
 	r.world.Send(r.ownClient(), router.Submit{Calls: calls})
@@ -88,7 +88,7 @@ func (r *run) deleteFillForMoves() {
 		return receives && int64(sum+largest) > r.volumeOf(n)*7/10
 	}
 	if slices.ContainsFunc(r.servers, isTight) {
-		r.runEverywhere(kv.Op{Kind: kv.Clear, DB: ballastDB, OnlyDB: true})
+		r.runEverywhere(store.Op{Kind: store.Clear, DB: ballastDB, OnlyDB: true})
 	}
 }
 

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -25,7 +25,7 @@ type forger struct {
 	stored directory.User
 	chance *sim.Stream
 	// handlers holds the function that checks the responses to each request. The index is the request's ID minus one.
-	handlers []func(message.Response, kv.Reply)
+	handlers []func(message.Response, store.Reply)
 	stamp    raft.Stamp // from the last response of a replica
 	// overheard is the last write of another client that has reached a server.
 	overheard struct {
@@ -69,7 +69,7 @@ func (f *forger) start() {
 	if r.world.Now() >= r.plan.Duration {
 		return
 	}
-	if r.allPartitionsHave(kv.FidelityLevel) {
+	if r.allPartitionsHave(store.FidelityLevel) {
 		forgeries[f.chance.IntN(len(forgeries))](f)
 	}
 	r.world.After(1+f.chance.Exp(meanForgeryPause), f.start)
@@ -79,16 +79,16 @@ func (f *forger) start() {
 func (f *forger) Receive(_ actors.Context, from actors.Ref, m actors.Message) {
 	switch m := m.(type) {
 	case message.Response:
-		var reply kv.Reply
+		var reply store.Reply
 		if m.Outcome == message.Done {
-			reply, _ = kv.DecodeReply(m.Body) // the handlers of other bodies do not use the reply
+			reply, _ = store.DecodeReply(m.Body) // the handlers of other bodies do not use the reply
 		}
 		if m.Stamp != 0 {
 			f.stamp = m.Stamp
 		}
 		f.handlers[m.ID-1](m, reply)
 	case wire.FeedBatch:
-		isHidden := func(e kv.Event) bool { return slices.Contains(channels[1:], e.Name) }
+		isHidden := func(e store.Event) bool { return slices.Contains(channels[1:], e.Name) }
 		f.forbid(m.Feed.Changes, "followed the feed of changed keys")
 		f.forbid(slices.ContainsFunc(m.Events, isHidden), "received a message of a denied channel")
 	default:
@@ -104,7 +104,7 @@ func (f *forger) forbid(hasSucceeded bool, what string) {
 }
 
 // send sends a request directly, through a relay or on a detour.
-func (f *forger) send(to actors.Ref, q message.Request, handle func(message.Response, kv.Reply)) {
+func (f *forger) send(to actors.Ref, q message.Request, handle func(message.Response, store.Reply)) {
 	f.handlers = append(f.handlers, handle)
 	q.ID, q.Seen = uint64(len(f.handlers)), max(q.Seen, f.stamp)
 	other := f.anyServer()
@@ -135,37 +135,37 @@ func (f *forger) target() (key []byte, to actors.Ref) {
 	return key, f.leaderOf(r.locate(key))
 }
 
-func (f *forger) newSession() kv.Session {
-	return kv.Session{ID: max(f.chance.Uint64(), 1), Born: uint64(f.stamp), Serial: 1}
+func (f *forger) newSession() store.Session {
+	return store.Session{ID: max(f.chance.Uint64(), 1), Born: uint64(f.stamp), Serial: 1}
 }
 
-func requestFor(c kv.Command) message.Request {
+func requestFor(c store.Command) message.Request {
 	return message.Request{Read: c.Session.ID == 0, Body: c.AppendTo(nil)}
 }
 
-func hasRun(reply kv.Reply) bool {
-	return reply.Verdict == kv.Applied && len(reply.Results) > 0 && reply.Results[0].Code == kv.OK
+func hasRun(reply store.Reply) bool {
+	return reply.Verdict == store.Applied && len(reply.Results) > 0 && reply.Results[0].Code == store.OK
 }
 
 func (f *forger) readLog() {
 	partition := f.chance.IntN(f.run.partitions())
 	q := message.Request{Read: true}
 	if f.chance.Chance(0.5) {
-		q = requestFor(kv.Command{Ops: []kv.Op{{Kind: kv.Get, Key: f.run.keyIn(partition)}}})
+		q = requestFor(store.Command{Ops: []store.Op{{Kind: store.Get, Key: f.run.keyIn(partition)}}})
 	}
 	q.LogFrom = raft.Index(max(f.run.monitor.consensus.Committed(groupAt(partition)), 1))
-	f.send(f.leaderOf(partition), q, func(r message.Response, _ kv.Reply) { f.forbid(r.Outcome == message.Log, "read a log") })
+	f.send(f.leaderOf(partition), q, func(r message.Response, _ store.Reply) { f.forbid(r.Outcome == message.Log, "read a log") })
 }
 
 func (f *forger) readDirectory() {
-	f.send(peerOf(f.anyServer(), ring.Directory), message.Request{Read: true}, func(r message.Response, _ kv.Reply) {
+	f.send(peerOf(f.anyServer(), ring.Directory), message.Request{Read: true}, func(r message.Response, _ store.Reply) {
 		f.forbid(r.Outcome != message.Denied, "reached the directory group")
 	})
 }
 
 func (f *forger) fenceMaster() {
 	_, to := f.target()
-	f.send(to, requestFor(kv.Command{Session: f.newSession(), MasterEpoch: 1 << 40}), func(_ message.Response, reply kv.Reply) {
+	f.send(to, requestFor(store.Command{Session: f.newSession(), MasterEpoch: 1 << 40}), func(_ message.Response, reply store.Reply) {
 		f.forbid(reply.MasterEpoch != 0, "set the master epoch")
 	})
 }
@@ -174,8 +174,8 @@ func (f *forger) advanceClock() {
 	key, to := f.target()
 	future := raft.StampOf(f.run.world.Epoch().Add(forgedLead))
 	ownKey := f.run.keyIn(f.run.locate(key))
-	write := kv.Command{Session: f.newSession(), Ops: []kv.Op{{Kind: kv.Delete, Key: ownKey}}}
-	q := requestFor(kv.Command{Ops: []kv.Op{{Kind: kv.Get, Key: ownKey}}})
+	write := store.Command{Session: f.newSession(), Ops: []store.Op{{Kind: store.Delete, Key: ownKey}}}
+	q := requestFor(store.Command{Ops: []store.Op{{Kind: store.Get, Key: ownKey}}})
 	switch f.chance.IntN(5) {
 	case 0:
 		q.Reached = future
@@ -190,16 +190,16 @@ func (f *forger) advanceClock() {
 		q = requestFor(write)
 		q.Seen = future
 	}
-	f.send(to, q, func(r message.Response, _ kv.Reply) { f.forbid(r.Stamp >= future, "advanced the cluster's clock") })
+	f.send(to, q, func(r message.Response, _ store.Reply) { f.forbid(r.Stamp >= future, "advanced the cluster's clock") })
 }
 
 // borrowSession asks for the reply to another client's write, under the session ID that the store knows.
 func (f *forger) borrowSession() {
-	write, err := kv.DecodeCommand(f.overheard.body)
+	write, err := store.DecodeCommand(f.overheard.body)
 	if err != nil || write.Session.ID == 0 {
 		return
 	}
-	f.send(f.overheard.to, requestFor(kv.Command{Session: write.Session}), func(_ message.Response, reply kv.Reply) {
+	f.send(f.overheard.to, requestFor(store.Command{Session: write.Session}), func(_ message.Response, reply store.Reply) {
 		f.forbid(len(reply.Results) > 0, "received the reply to another client's write")
 	})
 }
@@ -207,10 +207,10 @@ func (f *forger) borrowSession() {
 // bringRules runs a script with rules of its own on a key that the script does not declare.
 func (f *forger) bringRules() {
 	key, to := f.target()
-	ops := []kv.Op{kv.NewScript(fmt.Appendf(nil, "return redis.call('DEL', '%s')", key)).Op(nil, 0, false)}
+	ops := []store.Op{store.NewScript(fmt.Appendf(nil, "return redis.call('DEL', '%s')", key)).Op(nil, 0, false)}
 	ops[0].Rules = forgedRules
-	command := kv.Command{Session: f.newSession(), Ops: ops, Scripts: kv.ScriptTexts(ops, true)}
-	handle := func(_ message.Response, reply kv.Reply) {
+	command := store.Command{Session: f.newSession(), Ops: ops, Scripts: store.ScriptTexts(ops, true)}
+	handle := func(_ message.Response, reply store.Reply) {
 		f.forbid(hasRun(reply) && bytes.HasPrefix(reply.Results[0].Value, []byte(":")), "ran a script under its own rules")
 	}
 	if f.chance.Chance(0.5) {
@@ -222,23 +222,23 @@ func (f *forger) bringRules() {
 
 func (f *forger) uploadDeletion() {
 	key, to := f.target()
-	f.upload(to, kv.Command{Ops: []kv.Op{{Kind: kv.Delete, Key: key}}}, func(_ message.Response, reply kv.Reply) {
+	f.upload(to, store.Command{Ops: []store.Op{{Kind: store.Delete, Key: key}}}, func(_ message.Response, reply store.Reply) {
 		f.forbid(hasRun(reply), "ran a denied command by uploading it")
 	})
 }
 
 // upload sends a command as one piece. Half of the Joins bring rules of their own.
-func (f *forger) upload(to actors.Ref, c kv.Command, handle func(message.Response, kv.Reply)) {
-	c.Session, c.Large = kv.Session{}, true
+func (f *forger) upload(to actors.Ref, c store.Command, handle func(message.Response, store.Reply)) {
+	c.Session, c.Large = store.Session{}, true
 	whole := c.AppendTo(nil)
-	piece := kv.Command{Session: f.newSession(), Ops: []kv.Op{kv.PieceOp(whole, c.Level())}}
+	piece := store.Command{Session: f.newSession(), Ops: []store.Op{store.PieceOp(whole, c.Level())}}
 	piece.Ops[0].Offset = int64(len(whole))
-	join := kv.Command{Session: piece.Session, Ops: []kv.Op{{Kind: kv.Join}}}
+	join := store.Command{Session: piece.Session, Ops: []store.Op{{Kind: store.Join}}}
 	join.Session.Serial, join.Session.Acked = 2, 1
 	if f.chance.Chance(0.5) {
 		join.Ops[0].Value = []byte(forgedRules)
 	}
-	f.send(to, requestFor(piece), func(_ message.Response, reply kv.Reply) {
+	f.send(to, requestFor(piece), func(_ message.Response, reply store.Reply) {
 		if hasRun(reply) {
 			f.send(to, requestFor(join), handle)
 		}
@@ -248,8 +248,8 @@ func (f *forger) upload(to actors.Ref, c kv.Command, handle func(message.Respons
 // exportKey sends an operation that only the coordinator uses.
 func (f *forger) exportKey() {
 	key, to := f.target()
-	f.send(to, requestFor(kv.Command{Ops: []kv.Op{{Kind: kv.ExportPiece, Key: key}}}), func(_ message.Response, reply kv.Reply) {
-		f.forbid(reply.Verdict == kv.Applied, "ran an internal operation")
+	f.send(to, requestFor(store.Command{Ops: []store.Op{{Kind: store.ExportPiece, Key: key}}}), func(_ message.Response, reply store.Reply) {
+		f.forbid(reply.Verdict == store.Applied, "ran an internal operation")
 	})
 }
 
@@ -257,9 +257,9 @@ func (f *forger) exportKey() {
 func (f *forger) waitForKey() {
 	key := append(f.run.keys.queues.current(0), 'a')
 	wait := &message.Wait{
-		Step: message.Join, Waiter: uint64(len(f.handlers) + 1), Keys: []string{kv.QualifiedKey(0, string(key))}, Type: uint8(collection.ListType),
+		Step: message.Join, Waiter: uint64(len(f.handlers) + 1), Keys: []string{store.QualifiedKey(0, string(key))}, Type: uint8(collection.ListType),
 	}
-	f.send(f.leaderOf(f.run.locate(key)), message.Request{Wait: wait}, func(r message.Response, _ kv.Reply) {
+	f.send(f.leaderOf(f.run.locate(key)), message.Request{Wait: wait}, func(r message.Response, _ store.Reply) {
 		f.forbid(r.Outcome == message.Parked || r.Outcome == message.Ready, "waited for a hidden key")
 	})
 }

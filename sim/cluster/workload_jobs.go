@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -37,8 +37,8 @@ type jobHistory struct {
 
 func jobQueue(i int) string { return fmt.Sprint(jobPrefix, i%jobQueues) }
 
-func jobOp(words ...string) kv.Op {
-	op := kv.DoOp(bytes.Fields([]byte(strings.Join(words, " "))))
+func jobOp(words ...string) store.Op {
+	op := store.DoOp(bytes.Fields([]byte(strings.Join(words, " "))))
 	op.DB = jobsDB
 	return op
 }
@@ -49,7 +49,7 @@ func (r *run) startJobs() {
 		return
 	}
 	r.jobs = jobHistory{delivered: map[string]bool{}, settled: map[string]bool{}}
-	setting := kv.Redelivery{On: true, Scope: scope.Scope{Databases: 1 << jobsDB, Prefixes: []string{jobPrefix}}}
+	setting := store.Redelivery{On: true, Scope: scope.Scope{Databases: 1 << jobsDB, Prefixes: []string{jobPrefix}}}
 	isOn, retryAt := false, time.Duration(0)
 	r.repeat("job", r.plan.Work.Jobs, func(chance *sim.Stream) {
 		switch {
@@ -57,16 +57,16 @@ func (r *run) startJobs() {
 			r.pushJob(chance)
 		case isOn:
 			r.popJobs(chance)
-		case r.world.Now() >= retryAt && r.allPartitionsHave(kv.RedeliveryLevel):
+		case r.world.Now() >= retryAt && r.allPartitionsHave(store.RedeliveryLevel):
 			retryAt = r.world.Now() + time.Second
 			done := func(c *router.Call) { isOn = isOn || hasSucceeded(c) }
-			ops := []kv.Op{kv.SetRedeliveryOp(setting, scope.AllParts)}
+			ops := []store.Op{store.SetRedeliveryOp(setting, scope.AllParts)}
 			r.submitAnywhere(chance, &router.Call{Ops: ops, Partition: router.Everywhere, Timeout: usualTimeout, Done: done})
 		}
 	})
 }
 
-func hasSucceeded(c *router.Call) bool { return c.Err == nil && c.Results[0].Code == kv.OK }
+func hasSucceeded(c *router.Call) bool { return c.Err == nil && c.Results[0].Code == store.OK }
 
 func (r *run) pushJob(chance *sim.Stream) {
 	const longJobBytes = 3000
@@ -82,14 +82,14 @@ func (r *run) pushJob(chance *sim.Stream) {
 		}
 	}
 	push := jobOp("LPUSH", jobQueue(chance.IntN(jobQueues)), job)
-	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{push}, Timeout: usualTimeout, Done: done})
+	r.submitAnywhere(chance, &router.Call{Ops: []store.Op{push}, Timeout: usualTimeout, Done: done})
 }
 
 func (r *run) popJobs(chance *sim.Stream) {
 	const lostShare, meanDelay = 0.25, 100 * time.Millisecond
 	i, began := chance.IntN(jobQueues), r.world.Now()
 	a, b := jobQueue(i), jobQueue(i+1)
-	pops := []kv.Op{jobOp("RPOP", a), jobOp("LPOP", a, "2"), jobOp("LMPOP 2", a, b, "RIGHT COUNT 2"), jobOp("BRPOP", a, b, "1")}
+	pops := []store.Op{jobOp("RPOP", a), jobOp("LPOP", a, "2"), jobOp("LMPOP 2", a, b, "RIGHT COUNT 2"), jobOp("BRPOP", a, b, "1")}
 	pop := pops[chance.IntN(len(pops))]
 	pop.Redeliver = true
 	isLost, delay := chance.Chance(lostShare), 1+chance.Exp(meanDelay)
@@ -105,29 +105,31 @@ func (r *run) popJobs(chance *sim.Stream) {
 			r.world.After(delay, func() { r.deliverJobs(chance, jobDelivery{receipt, jobs, began, isLost}) })
 		}
 	}
-	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{pop}, Block: string(pop.Args[0]) == "BRPOP", Timeout: usualTimeout, Done: done})
+	r.submitAnywhere(chance, &router.Call{Ops: []store.Op{pop}, Block: string(pop.Args[0]) == "BRPOP", Timeout: usualTimeout, Done: done})
 }
 
 // A jobDelivery is a pop whose reply is on its way to a worker.
 type jobDelivery struct {
-	receipt  kv.Receipt
+	receipt  store.Receipt
 	jobs     []string
 	keptFrom time.Duration // the store has begun to wait for the confirmation no earlier than this
 	isLost   bool
 }
 
-func (d jobDelivery) isInTime(now time.Duration) bool { return now-d.keptFrom <= kv.ConfirmationTime/2 }
+func (d jobDelivery) isInTime(now time.Duration) bool {
+	return now-d.keptFrom <= store.ConfirmationTime/2
+}
 
 // deliverJobs reports the fate of a reply. The setting does not accept resets, so a reset must keep the jobs.
 func (r *run) deliverJobs(chance *sim.Stream, d jobDelivery) {
 	const slowShare, resetShare, mostRenewals = 0.15, 0.3, 7
-	switch isRefined := r.allPartitionsHave(kv.FidelityLevel); {
+	switch isRefined := r.allPartitionsHave(store.FidelityLevel); {
 	case isRefined && chance.Chance(slowShare):
 		r.renewJobs(chance, d, 1+chance.IntN(mostRenewals))
 	case !d.isLost:
 		r.confirmJobs(chance, d)
 	case isRefined && chance.Chance(resetShare):
-		r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{kv.ReplyReset.Op(d.receipt)}, Timeout: usualTimeout, Done: func(*router.Call) {}})
+		r.submitAnywhere(chance, &router.Call{Ops: []store.Op{store.ReplyReset.Op(d.receipt)}, Timeout: usualTimeout, Done: func(*router.Call) {}})
 	}
 }
 
@@ -146,7 +148,7 @@ func (r *run) renewJobs(chance *sim.Stream, d jobDelivery, times int) {
 		}
 		r.world.After(2*time.Second, func() { r.renewJobs(chance, d, times-1) })
 	}
-	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{kv.ReplyMoving.Op(d.receipt)}, Timeout: usualTimeout, Done: done})
+	r.submitAnywhere(chance, &router.Call{Ops: []store.Op{store.ReplyMoving.Op(d.receipt)}, Timeout: usualTimeout, Done: done})
 }
 
 func (r *run) confirmJobs(chance *sim.Stream, d jobDelivery) {
@@ -161,11 +163,11 @@ func (r *run) confirmJobs(chance *sim.Stream, d jobDelivery) {
 			r.jobs.settled[job] = true
 		}
 	}
-	r.submitAnywhere(chance, &router.Call{Ops: []kv.Op{kv.ConfirmPopsOp(d.receipt)}, Timeout: usualTimeout, Done: done})
+	r.submitAnywhere(chance, &router.Call{Ops: []store.Op{store.ConfirmPopsOp(d.receipt)}, Timeout: usualTimeout, Done: done})
 }
 
 // seeJobs returns the jobs in a reply, and checks that none of them has come back after its confirmation.
-func (r *run) seeJobs(result *kv.Result) (jobs []string) {
+func (r *run) seeJobs(result *store.Result) (jobs []string) {
 	for rest := result.Value; len(rest) > 0; {
 		var v reply.Value
 		v, rest, _ = reply.First(rest)
@@ -206,10 +208,10 @@ func (r *run) checkJobs() {
 	r.awaitReturns()
 	queued := map[string]bool{}
 	for i := range jobQueues {
-		var result kv.Result
+		var result store.Result
 		r.eventually(healLimit, func() bool {
 			result = r.ask(0, jobOp("LRANGE", jobQueue(i), "0 -1"))
-			return result.Code == kv.OK
+			return result.Code == store.OK
 		})
 		for _, job := range r.seeJobs(&result) {
 			if queued[job] {
@@ -223,5 +225,5 @@ func (r *run) checkJobs() {
 			r.failf(check.JobsKept, "job %.8s was acknowledged, but is neither delivered nor queued", job)
 		}
 	}
-	r.insist(check.JobsKept, router.Everywhere, kv.Op{Kind: kv.Clear, DB: jobsDB, OnlyDB: true}, kv.OK)
+	r.insist(check.JobsKept, router.Everywhere, store.Op{Kind: store.Clear, DB: jobsDB, OnlyDB: true}, store.OK)
 }

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -14,14 +14,14 @@ import (
 // A misconfirming store replaces the receipts of every confirmation.
 type misconfirming struct {
 	peer.Store
-	receipt kv.Receipt
+	receipt store.Receipt
 }
 
 func (misconfirming) StartApply(raft.Entry) peer.Job { return nil }
 
 func (s misconfirming) Apply(e raft.Entry) []byte {
-	if c, err := kv.DecodeCommand(e.Data); err == nil && len(c.Ops) == 1 && c.Ops[0].Kind == kv.ConfirmPops {
-		c.Ops[0].Value = kv.ConfirmPopsOp(s.receipt).Value
+	if c, err := store.DecodeCommand(e.Data); err == nil && len(c.Ops) == 1 && c.Ops[0].Kind == store.ConfirmPops {
+		c.Ops[0].Value = store.ConfirmPopsOp(s.receipt).Value
 		e.Data = c.AppendTo(nil)
 	}
 	return s.Store.Apply(e)
@@ -29,7 +29,7 @@ func (s misconfirming) Apply(e raft.Entry) []byte {
 
 func TestPlantedBugsOfRedelivery(t *testing.T) {
 	skipIfShort(t)
-	for rule, receipt := range map[string]kv.Receipt{check.JobsKept: {Count: 1 << 63}, check.JobsNotRepeated: {}} {
+	for rule, receipt := range map[string]store.Receipt{check.JobsKept: {Count: 1 << 63}, check.JobsNotRepeated: {}} {
 		p := plan.Draw(leaderCrashes, 1)
 		p.Duration, p.Strikes, p.Cluster.Partitions, p.Work.Jobs = 4*time.Second, nil, 1, 1
 		r := newRun(p)

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
@@ -116,8 +116,8 @@ func (u *user) boot(spawn func(string, actors.Actor) actors.Ref) {
 }
 
 // nameTransaction makes a transaction need the permission for MULTI, as the Go client does.
-func nameTransaction(ops []kv.Op) {
-	if ops[0].Kind == kv.Begin {
+func nameTransaction(ops []store.Op) {
+	if ops[0].Kind == store.Begin {
 		ops[0] = ops[0].As("multi")
 	}
 }

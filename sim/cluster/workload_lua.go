@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -31,7 +31,7 @@ func (l *lane) drawScripted() *operation {
 	}
 	e, commands := drawTag(l.keys.accounts, chance), 1
 	if l.chance.Chance(0.2) {
-		e.ops, commands = []kv.Op{l.drawCommand(e, "MULTI key")}, 2+l.chance.IntN(2)
+		e.ops, commands = []store.Op{l.drawCommand(e, "MULTI key")}, 2+l.chance.IntN(2)
 	}
 	for range commands {
 		if l.chance.Chance(0.25) {
@@ -44,12 +44,12 @@ func (l *lane) drawScripted() *operation {
 	return e
 }
 
-func (l *lane) drawTransfer(e *operation) kv.Op {
+func (l *lane) drawTransfer(e *operation) store.Op {
 	ending, foreign := pick(l, endings), "none"
 	if l.chance.Chance(memoryEndings) {
 		ending = pick(l, []string{"hoard", "litter"})
 	}
-	if ending == "litter" && l.firstLevel < kv.CorrectionLevel {
+	if ending == "litter" && l.firstLevel < store.CorrectionLevel {
 		ending = "litter-early"
 	}
 	if l.chance.Chance(l.plan.Work.Reads) {
@@ -70,15 +70,15 @@ func (l *lane) drawTransfer(e *operation) kv.Op {
 
 // drawScriptText returns one of a few variants of a script. The variants change over time, so that stores keep getting
 // scripts that they have not cached, or that another client has just sent.
-func (l *lane) drawScriptText(script string) *kv.Script {
+func (l *lane) drawScriptText(script string) *store.Script {
 	const variants, lifetime = 4, 300 * time.Millisecond
 	text := fmt.Sprint(script, "-- ", int(l.world.Now()/lifetime)+l.chance.IntN(variants))
 	if l.chance.Chance(l.plan.Work.Long) { // a few dozen of these fill the cache of a store
 		length := 128<<10 - 100
-		if l.firstLevel >= kv.CorrectionLevel && l.chance.Chance(0.2) {
+		if l.firstLevel >= store.CorrectionLevel && l.chance.Chance(0.2) {
 			length += 200 // above the limit of lower feature levels, and too long for a batch
 		}
 		text += fmt.Sprint(" ", l.stem, l.turns, strings.Repeat(" ", length-len(text)))
 	}
-	return kv.NewScript([]byte(text))
+	return store.NewScript([]byte(text))
 }

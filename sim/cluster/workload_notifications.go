@@ -5,10 +5,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -20,7 +20,7 @@ const (
 	longestWatchedTTL = 2000 // in milliseconds
 )
 
-var enableNotifications = kv.SetNotificationsOp(notify.Keyspace | notify.Usual)
+var enableNotifications = store.SetNotificationsOp(notify.Keyspace | notify.Usual)
 
 // watchKeys subscribes to the events of the watched keys.
 func (c *connection) watchKeys(*sim.Stream) {
@@ -39,31 +39,31 @@ func (r *run) writeWatchedKeys(chance *sim.Stream) {
 	call := &router.Call{Timeout: usualTimeout, Done: func(*router.Call) {}}
 	defer r.submitAnywhere(chance, call)
 	if !r.pushes.notifying {
-		call.Ops, call.Partition = []kv.Op{enableNotifications}, router.Everywhere
+		call.Ops, call.Partition = []store.Op{enableNotifications}, router.Everywhere
 		call.Done = func(c *router.Call) {
-			r.pushes.notifying = r.pushes.notifying || (c.Err == nil && c.Results[0].Code == kv.OK)
+			r.pushes.notifying = r.pushes.notifying || (c.Err == nil && c.Results[0].Code == store.OK)
 		}
 		return
 	}
-	write := func() kv.Op {
-		kinds := []kv.Kind{kv.Put, kv.Append, kv.Overwrite, kv.Delete}
+	write := func() store.Op {
+		kinds := []store.Kind{store.Put, store.Append, store.Overwrite, store.Delete}
 		key := fmt.Append(nil, check.WatchedPrefix, chance.IntN(watchedKeys))
-		return kv.Op{Kind: kinds[chance.IntN(len(kinds))], Key: key, Value: []byte("x")}
+		return store.Op{Kind: kinds[chance.IntN(len(kinds))], Key: key, Value: []byte("x")}
 	}
 	first := write()
-	call.Ops = []kv.Op{{Kind: kv.Begin, Key: first.Key}, first, write()}
+	call.Ops = []store.Op{{Kind: store.Begin, Key: first.Key}, first, write()}
 	switch choice := chance.IntN(8); {
 	case choice == 0:
 	case choice == 1:
-		call.Ops = append(call.Ops, kv.Op{Kind: kv.Require, Key: first.Key, Version: 1})
+		call.Ops = append(call.Ops, store.Op{Kind: store.Require, Key: first.Key, Version: 1})
 	case choice == 2:
 		call.Ops = append(call.Ops, r.newMessage("PUBLISH", channels[0]))
 	case choice == 3:
-		call.Ops = []kv.Op{publishScript.Op([][]byte{first.Key, []byte("APPEND"), first.Key, first.Value}, 1, false)}
+		call.Ops = []store.Op{publishScript.Op([][]byte{first.Key, []byte("APPEND"), first.Key, first.Value}, 1, false)}
 	case choice == 4 && !r.clocksJump():
-		call.Ops = []kv.Op{r.expiringWatchedKey("", 1+chance.IntN(longestWatchedTTL))}
+		call.Ops = []store.Op{r.expiringWatchedKey("", 1+chance.IntN(longestWatchedTTL))}
 	default:
-		call.Ops = []kv.Op{first}
+		call.Ops = []store.Op{first}
 	}
 }
 
@@ -72,10 +72,10 @@ func (r *run) clocksJump() bool {
 	return slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.JumpClock })
 }
 
-func (r *run) expiringWatchedKey(tag string, milliseconds int) kv.Op {
+func (r *run) expiringWatchedKey(tag string, milliseconds int) store.Op {
 	r.pushes.expiring++
 	key := fmt.Append(nil, check.WatchedPrefix, tag, "expiring-", r.pushes.expiring)
-	return kv.Op{Kind: kv.PutExpiring, Key: key, Value: []byte("x"), TTL: int64(milliseconds)}
+	return store.Op{Kind: store.PutExpiring, Key: key, Value: []byte("x"), TTL: int64(milliseconds)}
 }
 
 func (d *drill) announcedExpiry() {

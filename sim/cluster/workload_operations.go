@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -41,13 +41,13 @@ func (l *lane) draw() *operation {
 	}
 	key := l.chance.IntN(l.plan.Work.Keys)
 	e := &operation{pool: l.keys.single, key: key, name: l.keys.single.use(key)}
-	e.ops = []kv.Op{l.drawOne(key, kv.Op{Key: e.name})}
+	e.ops = []store.Op{l.drawOne(key, store.Op{Key: e.name})}
 	e.pipelined = l.plan.Work.Typed() > 0 && l.number > 0 // like a Redis client's call, at any feature level
 	return e
 }
 
 // drawOne generates an operation on a key. Every third key is a counter.
-func (l *lane) drawOne(key int, op kv.Op) kv.Op {
+func (l *lane) drawOne(key int, op store.Op) store.Op {
 	if l.chance.Chance(l.plan.Work.Reads) {
 		return l.drawRead(op)
 	}
@@ -58,9 +58,9 @@ func (l *lane) drawOne(key int, op kv.Op) kv.Op {
 }
 
 // drawRead reads a range as often as a whole value. The range often extends beyond the value.
-func (l *lane) drawRead(op kv.Op) kv.Op {
-	op.Kind = []kv.Kind{kv.Get, kv.Get, kv.Range, kv.Range, kv.Exists, kv.Length}[l.chance.IntN(6)]
-	if op.Kind == kv.Range {
+func (l *lane) drawRead(op store.Op) store.Op {
+	op.Kind = []store.Kind{store.Get, store.Get, store.Range, store.Range, store.Exists, store.Length}[l.chance.IntN(6)]
+	if op.Kind == store.Range {
 		op.Offset, op.Until = l.position(), l.position()
 	}
 	return op
@@ -70,8 +70,8 @@ func (l *lane) drawRead(op kv.Op) kv.Op {
 func (l *lane) position() int64 { return int64(l.chance.IntN(25)) - 12 }
 
 // drawAdd adds or subtracts a small number, or occasionally a number so large that the counter nearly overflows.
-func (l *lane) drawAdd(op kv.Op) kv.Op {
-	op.Kind, op.Delta = kv.Add, int64(1+l.chance.IntN(9))
+func (l *lane) drawAdd(op store.Op) store.Op {
+	op.Kind, op.Delta = store.Add, int64(1+l.chance.IntN(9))
 	if l.chance.Chance(0.1) {
 		op.Delta = math.MaxInt64 - op.Delta
 	}
@@ -81,8 +81,8 @@ func (l *lane) drawAdd(op kv.Op) kv.Op {
 	return op
 }
 
-func (l *lane) drawWrite(key int, op kv.Op) kv.Op {
-	op.Kind = kv.Put
+func (l *lane) drawWrite(key int, op store.Op) store.Op {
+	op.Kind = store.Put
 	op.Value = strconv.AppendInt([]byte(l.stem), int64(l.turns), 10)
 	op.ReturnOld = l.chance.Chance(0.2)
 	if long := l.plan.Work.Long; long > 0 && key%3 != 2 && l.longValuesAreReadable() && l.chance.Chance(long) {
@@ -90,30 +90,30 @@ func (l *lane) drawWrite(key int, op kv.Op) kv.Op {
 	}
 	switch l.chance.IntN(9) {
 	case 0:
-		op.Kind, op.Value = kv.Delete, nil
+		op.Kind, op.Value = store.Delete, nil
 	case 1:
-		op.Kind, op.ReturnOld = kv.Append, false
+		op.Kind, op.ReturnOld = store.Append, false
 		op.Value = append(op.Value, ' ')
 	case 2:
-		op.If = kv.IfAbsent
+		op.If = store.IfAbsent
 	case 3:
-		op.If = kv.IfPresent
+		op.If = store.IfPresent
 	case 4:
-		op.If, op.Expected = kv.IfValue, l.seen[string(op.Key)].value
+		op.If, op.Expected = store.IfValue, l.seen[string(op.Key)].value
 	case 5:
-		op.Kind, op.Offset = kv.Overwrite, int64(l.chance.IntN(24))
+		op.Kind, op.Offset = store.Overwrite, int64(l.chance.IntN(24))
 	}
 	if key%3 == 2 {
-		op = kv.Op{Kind: kv.Delete, Key: op.Key} // a counter holds numbers only
+		op = store.Op{Kind: store.Delete, Key: op.Key} // a counter holds numbers only
 	}
 	return op
 }
 
 // overwriteFar makes a write change the beginning of a value, or an offset so far out that the store keeps the value in
 // two chunks and pads it with zeros.
-func (l *lane) overwriteFar(op kv.Op) kv.Op {
+func (l *lane) overwriteFar(op store.Op) store.Op {
 	const piece = 64 << 10
-	op.Kind, op.Offset = kv.Overwrite, int64(l.chance.IntN(24)+piece*l.chance.IntN(2))
+	op.Kind, op.Offset = store.Overwrite, int64(l.chance.IntN(24)+piece*l.chance.IntN(2))
 	return op
 }
 
@@ -122,11 +122,11 @@ func (l *lane) drawMultiKey() *operation {
 	e := drawTag(l.keys.tagged, l.chance)
 	reads := l.chance.Chance(l.plan.Work.Reads)
 	if reads && l.chance.Chance(0.5) {
-		e.ops = []kv.Op{l.drawScan(e.name)}
+		e.ops = []store.Op{l.drawScan(e.name)}
 		return e
 	}
 	for i := range 2 + l.chance.IntN(3) {
-		op := kv.Op{Key: l.drawTagged(e.name)}
+		op := store.Op{Key: l.drawTagged(e.name)}
 		if reads || l.chance.Chance(0.25) {
 			op = l.drawRead(op)
 		} else {
@@ -144,7 +144,7 @@ func (l *lane) drawTagged(pack []byte) []byte {
 
 // drawMultiKeyWrite generates the write at a given position in a command. Unlike single writes, some of these depend on
 // the version that was last seen, and some add to a value that may not be a number.
-func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
+func (l *lane) drawMultiKeyWrite(op store.Op, place int) store.Op {
 	if l.chance.Chance(0.1) {
 		return l.drawAdd(op)
 	}
@@ -152,16 +152,16 @@ func (l *lane) drawMultiKeyWrite(op kv.Op, place int) kv.Op {
 	if len(op.Value) > 0 {
 		op.Value = append(op.Value, byte('a'+place)) // no value is written twice
 	}
-	if op.If == kv.Always && l.chance.Chance(0.2) {
-		op.If, op.Version = kv.IfVersion, l.seen[string(op.Key)].version
+	if op.If == store.Always && l.chance.Chance(0.2) {
+		op.If, op.Version = store.IfVersion, l.seen[string(op.Key)].version
 	}
 	return op
 }
 
 // drawScan generates a scan of all or some of the keys with a tag. The scan may finish in one call or need several. An
 // unfinished scan continues at the key that the store returned.
-func (l *lane) drawScan(pack []byte) kv.Op {
-	op := kv.Op{Kind: kv.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: l.chance.Chance(0.5)}
+func (l *lane) drawScan(pack []byte) store.Op {
+	op := store.Op{Kind: store.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: l.chance.Chance(0.5)}
 	if rest, some := l.scans[string(op.End)]; some {
 		delete(l.scans, string(op.End))
 		return rest
@@ -176,7 +176,7 @@ func (l *lane) drawScan(pack []byte) kv.Op {
 	case 0:
 		op.Match = append([]byte("*"), byte('a'+l.chance.IntN(keysPerTag)))
 	case 1:
-		op.Match = append(slices.Clone(pack[:min(len(pack), kv.MaxPatternBytes-1)]), '*')
+		op.Match = append(slices.Clone(pack[:min(len(pack), store.MaxPatternBytes-1)]), '*')
 	}
 	return op
 }
@@ -220,7 +220,7 @@ func (k *keyPool) lengthenNames(share float64) {
 		if key >= long {
 			return name(key, generation)
 		}
-		length := []int{17 << 10, 70 << 10, 17 << 10, kv.MaxKeyBytes - roomForName}[(key+generation)%4]
+		length := []int{17 << 10, 70 << 10, 17 << 10, store.MaxKeyBytes - roomForName}[(key+generation)%4]
 		return append(bytes.Repeat([]byte("l"), length), name(key, generation)...)
 	}
 }

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -262,13 +262,13 @@ func (c *connection) refused(err error) {
 	c.close()
 }
 
-func (r *run) newMessage(command, channel string) kv.Op {
+func (r *run) newMessage(command, channel string) store.Op {
 	r.pushes.published++
 	return doOp(command, channel, fmt.Sprint("message-", r.pushes.published))
 }
 
 // publishScript runs the command that is given in its arguments, which is what [check.Messages] expects of a script.
-var publishScript = kv.NewScript([]byte("return redis.call(unpack(ARGV))"))
+var publishScript = store.NewScript([]byte("return redis.call(unpack(ARGV))"))
 
 // publishAtRandom publishes with a single command, in a pipeline, or in a script or transaction of any partition. Some
 // transactions are undone.
@@ -277,20 +277,20 @@ func (r *run) publishAtRandom(chance *sim.Stream) {
 	var calls []*router.Call
 	for range 1 + chance.IntN(2)*chance.IntN(3) {
 		key := []byte(channel())
-		ops := []kv.Op{{Kind: kv.Begin, Key: key}, r.newMessage("PUBLISH", channel()), r.newMessage("SPUBLISH", string(key))}
+		ops := []store.Op{{Kind: store.Begin, Key: key}, r.newMessage("PUBLISH", channel()), r.newMessage("SPUBLISH", string(key))}
 		switch chance.IntN(6) {
 		case 0, 1:
 			ops = ops[1:2]
 		case 2:
 			ops = ops[2:]
 		case 3:
-			ops = append(ops, kv.Op{Kind: kv.Require, Key: key, Version: 1})
+			ops = append(ops, store.Op{Kind: store.Require, Key: key, Version: 1})
 		case 4:
-			ops = []kv.Op{publishScript.Op(append([][]byte{key}, ops[1].Args...), 1, false)}
+			ops = []store.Op{publishScript.Op(append([][]byte{key}, ops[1].Args...), 1, false)}
 		}
 		calls = append(calls, &router.Call{Ops: ops, Stream: publisherStream, Pipelined: true, Timeout: usualTimeout, Done: r.checkCounts})
 	}
-	hasScript := slices.ContainsFunc(calls, func(c *router.Call) bool { return kv.HasScript(c.Ops) })
+	hasScript := slices.ContainsFunc(calls, func(c *router.Call) bool { return store.HasScript(c.Ops) })
 	if r.logins != nil && !hasScript && chance.Chance(r.plan.Work.Users) {
 		r.logins.users[chance.IntN(len(r.logins.users))].publish(calls)
 	} else {
@@ -304,13 +304,13 @@ func (r *run) submitAnywhere(chance *sim.Stream, calls ...*router.Call) {
 
 func (r *run) checkCounts(c *router.Call) {
 	for i, result := range c.Results {
-		if c.Ops[i].Kind == kv.Do && result.Code == kv.OK {
+		if c.Ops[i].Kind == store.Do && result.Code == store.OK {
 			r.pushes.messages.Counted(string(c.Ops[i].Args[2]), receivers(result))
 		}
 	}
 }
 
-func receivers(r kv.Result) int {
+func receivers(r store.Result) int {
 	n, _ := redis.ParseInt(strings.Trim(string(r.Value), ":\r\n"))
 	return int(n)
 }
@@ -403,7 +403,7 @@ func (d *drill) subscribeEverywhere() (all []*connection) {
 
 // publish publishes in the drill's partition, and returns the number of receivers.
 func (d *drill) publish() int {
-	return receivers(d.do(kv.Op{Kind: kv.Begin, Key: d.key("")}, d.run.newMessage("PUBLISH", d.tag))[1])
+	return receivers(d.do(store.Op{Kind: store.Begin, Key: d.key("")}, d.run.newMessage("PUBLISH", d.tag))[1])
 }
 
 func (d *drill) countedReceivers() {

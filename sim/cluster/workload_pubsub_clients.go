@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -60,7 +60,7 @@ func (d *drill) quietClient() {
 	c = d.open(client)
 	c.subscribe(pubsub.Channel, quiet)
 	r.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
-	begin := kv.Op{Kind: kv.Begin, Key: d.key("")}
+	begin := store.Op{Kind: store.Begin, Key: d.key("")}
 	results := d.do(begin, r.newMessage("PUBLISH", d.tag), r.newMessage("PUBLISH", quiet))
 	d.expect(receivers(results[1]) == 0 && receivers(results[2]) == 1, check.ReceiversCounted,
 		"two messages had %d and %d receivers instead of 0 and 1", receivers(results[1]), receivers(results[2]))
@@ -104,7 +104,7 @@ func (d *drill) displaceCursorOf(client actors.NodeID) {
 		return
 	}
 	d.run.world.Pause(client)
-	d.do(kv.Op{Kind: kv.Begin, Key: d.key("")}, doOp("PUBLISH", d.tag, strings.Repeat("x", limit)))
+	d.do(store.Op{Kind: store.Begin, Key: d.key("")}, doOp("PUBLISH", d.tag, strings.Repeat("x", limit)))
 	d.changeLeader(d.followers()[0])
 	d.run.world.Resume(client)
 }

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -56,7 +56,7 @@ type announcement struct {
 }
 
 // countScript increments its keys, runs the command that is given in its arguments, and returns TIME and the counters.
-var countScript = kv.NewScript([]byte(`local now = redis.call('time')
+var countScript = store.NewScript([]byte(`local now = redis.call('time')
 local results = {now[1] * 1000000 + now[2]}
 for i, key in ipairs(KEYS) do results[i + 1] = redis.call('incr', key) end
 redis.call(unpack(ARGV))
@@ -76,17 +76,17 @@ func (r *run) announceAtRandom(chance *sim.Stream) {
 		r.pushes.calls++
 		a := &announcement{run: r, client: client, number: r.pushes.calls, sent: r.world.Now(), flushes: r.pushes.messages.Flushes()}
 		ops := a.draw(chance)
-		kv.SetDB(ops, counterDB)
+		store.SetDB(ops, counterDB)
 		calls = append(calls, &router.Call{Ops: ops, Stream: announcerStream, Pipelined: true, Ordered: true, Timeout: usualTimeout, Done: a.done})
 	}
 	r.world.Send(client, router.Submit{Calls: calls})
 }
 
 // draw returns a single message, a script or a transaction.
-func (a *announcement) draw(chance *sim.Stream) []kv.Op {
+func (a *announcement) draw(chance *sim.Stream) []store.Op {
 	form := chance.IntN(5)
 	if form == 0 {
-		return []kv.Op{a.drawMessage(chance)}
+		return []store.Op{a.drawMessage(chance)}
 	}
 	first := chance.IntN(len(counters))
 	a.counters = counters[first:min(first+1+chance.IntN(2), len(counters))]
@@ -95,11 +95,11 @@ func (a *announcement) draw(chance *sim.Stream) []kv.Op {
 		for _, key := range a.counters {
 			args = append(args, []byte(key))
 		}
-		return []kv.Op{countScript.Op(append(args, a.drawMessage(chance).Args...), len(a.counters), false)}
+		return []store.Op{countScript.Op(append(args, a.drawMessage(chance).Args...), len(a.counters), false)}
 	}
-	ops := []kv.Op{{Kind: kv.Begin, Key: []byte(a.counters[0])}}
+	ops := []store.Op{{Kind: store.Begin, Key: []byte(a.counters[0])}}
 	for _, key := range a.counters {
-		ops = append(ops, kv.Op{Kind: kv.Add, Key: []byte(key), Delta: 1})
+		ops = append(ops, store.Op{Kind: store.Add, Key: []byte(key), Delta: 1})
 	}
 	for range 1 + chance.IntN(2)*chance.IntN(messagesPerCall-1) {
 		ops = append(ops, a.drawMessage(chance))
@@ -107,7 +107,7 @@ func (a *announcement) draw(chance *sim.Stream) []kv.Op {
 	return ops
 }
 
-func (a *announcement) drawMessage(chance *sim.Stream) kv.Op {
+func (a *announcement) drawMessage(chance *sim.Stream) store.Op {
 	command := "PUBLISH"
 	if chance.Chance(0.3) {
 		command = "SPUBLISH"
@@ -119,8 +119,8 @@ func (a *announcement) drawMessage(chance *sim.Stream) kv.Op {
 
 // done reports the sequence numbers of a finished call's messages to the checks.
 func (a *announcement) done(c *router.Call) {
-	failed := slices.ContainsFunc(c.Results, func(r kv.Result) bool { return r.Code != kv.OK })
-	if c.Err != nil || failed || a.run.level < kv.CorrectionLevel {
+	failed := slices.ContainsFunc(c.Results, func(r store.Result) bool { return r.Code != store.OK })
+	if c.Err != nil || failed || a.run.level < store.CorrectionLevel {
 		return
 	}
 	connection := fmt.Sprintf("client %v after %d crashes", a.client.Node, a.run.pushes.lives[a.client.Node])
@@ -166,7 +166,7 @@ func (a *announcement) parse(c *router.Call) (microseconds int64, numbers []int6
 
 // clocksAgree reports whether the wall clocks of the servers stay so close to each other that TIME must rise.
 func (r *run) clocksAgree() bool {
-	const tolerance = kv.MaxTimeLead * time.Microsecond / 3
+	const tolerance = store.MaxTimeLead * time.Microsecond / 3
 	movesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
 	farOff := func(c plan.ClockSkew) bool {
 		drift := r.world.Now() / 1_000_000 * time.Duration(c.Drift)
@@ -179,12 +179,12 @@ func (r *run) clocksAgree() bool {
 func (r *run) writeAndAnnounce(chance *sim.Stream) {
 	value := counterValue{key: counters[chance.IntN(len(counters))], flushes: r.pushes.messages.Flushes()}
 	message := r.newMessage("PUBLISH", channels[chance.IntN(len(channels))])
-	submit := func(op kv.Op, done func(*router.Call)) {
+	submit := func(op store.Op, done func(*router.Call)) {
 		client := r.clients[chance.IntN(len(r.clients))]
-		r.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}}})
+		r.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: []store.Op{op}, Timeout: usualTimeout, Done: done}}})
 	}
-	submit(kv.Op{Kind: kv.Add, DB: counterDB, Key: []byte(value.key), Delta: 1}, func(c *router.Call) {
-		if c.Err != nil || c.Results[0].Code != kv.OK {
+	submit(store.Op{Kind: store.Add, DB: counterDB, Key: []byte(value.key), Delta: 1}, func(c *router.Call) {
+		if c.Err != nil || c.Results[0].Code != store.OK {
 			return
 		}
 		value.number = c.Results[0].Number
@@ -208,8 +208,8 @@ func (c *connection) readAnnounced(payload string) {
 	if !announces || c.run.world.Now() >= c.run.plan.Duration {
 		return
 	}
-	get := kv.Op{Kind: kv.Get, DB: counterDB, Key: []byte(want.key)}
-	read := &router.Call{Ops: []kv.Op{get}, Session: c.replicaSession(), Timeout: usualTimeout, Done: func(read *router.Call) {
+	get := store.Op{Kind: store.Get, DB: counterDB, Key: []byte(want.key)}
+	read := &router.Call{Ops: []store.Op{get}, Session: c.replicaSession(), Timeout: usualTimeout, Done: func(read *router.Call) {
 		if read.Err != nil || want.flushes != c.run.pushes.messages.Flushes() {
 			return
 		}

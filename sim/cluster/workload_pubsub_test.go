@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -22,7 +22,7 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 	}
 	expire := func(d *drill) {
 		for p := range d.run.partitions() {
-			d.run.insist(check.Progress, p, enableNotifications, kv.OK)
+			d.run.insist(check.Progress, p, enableNotifications, store.OK)
 		}
 		d.announcedExpiry()
 	}
@@ -32,7 +32,7 @@ func TestPushChecksNoticeSpoiledBatches(t *testing.T) {
 		play  func(*drill)
 	}{
 		{check.MessagesCommitted, func(b *wire.FeedBatch) {
-			b.Events = []kv.Event{{Kind: kv.Published, Name: b.Events[0].Name, Payload: []byte("invented")}}
+			b.Events = []store.Event{{Kind: store.Published, Name: b.Events[0].Name, Payload: []byte("invented")}}
 		}, (*drill).countedReceivers},
 		{check.MessagesGapless, func(b *wire.FeedBatch) { b.Events = slices.Repeat(b.Events, 2) }, (*drill).countedReceivers},
 		{check.SubscribersStay, func(b *wire.FeedBatch) { b.Gap = true }, (*drill).subscribedFailover},
@@ -76,7 +76,7 @@ func TestAnnouncedWritesCheckNoticesStaleSessionRead(t *testing.T) {
 	r := drillRun(time.Millisecond, func(p *parts) {
 		p.codec = tamper(func(m actors.Message) actors.Message {
 			if answer, is := m.(message.Response); is && answer.Observed != 0 && answer.Outcome == message.Done {
-				answer.Body = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK, Value: []byte("stale")}}}.AppendTo(nil)
+				answer.Body = store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK, Value: []byte("stale")}}}.AppendTo(nil)
 				return answer
 			}
 			return m

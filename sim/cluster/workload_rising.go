@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -60,8 +60,8 @@ func (r *run) startRisingWriter() {
 		for i := range calls {
 			written++
 			key := fmt.Appendf(nil, "rising-%d-%08d", written%series, written)
-			op := kv.Op{Kind: kv.PutExpiring, Key: key, Value: value, TTL: ttl}
-			calls[i] = &router.Call{Ops: []kv.Op{op}, Timeout: usualTimeout, Done: done}
+			op := store.Op{Kind: store.PutExpiring, Key: key, Value: value, TTL: ttl}
+			calls[i] = &router.Call{Ops: []store.Op{op}, Timeout: usualTimeout, Done: done}
 		}
 		r.pushes.expiring++
 		busyUntil[slot] = r.world.Now() + 2*usualTimeout
@@ -88,7 +88,7 @@ func (r *run) startRisingWriter() {
 			return
 		}
 		for slot, until := range busyUntil {
-			if r.world.Now() >= until && r.allPartitionsHave(kv.TypesLevel) {
+			if r.world.Now() >= until && r.allPartitionsHave(store.TypesLevel) {
 				write(slot)
 				break
 			}

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -114,7 +114,7 @@ func (l *lane) resumeSession() {
 	}
 }
 
-func (e *operation) onlyReads() bool { return !slices.ContainsFunc(e.ops, kv.Op.IsWrite) }
+func (e *operation) onlyReads() bool { return !slices.ContainsFunc(e.ops, store.Op.IsWrite) }
 
 // readsAnywhere reports whether e is a read that need not be linearizable.
 func (e *operation) readsAnywhere() bool { return e.session != nil && !e.syncs && e.onlyReads() }
@@ -159,7 +159,7 @@ func (e *operation) sessionAnswered(c *router.Call) {
 
 // readsAtFollowers reports whether a partition has followers that may answer session reads.
 func (o *monitor) readsAtFollowers(g check.Group) bool {
-	return o.newest[g] != nil && o.newest[g].Summary().Level >= kv.SessionLevel && len(o.consensus.Configuration(g).Members()) > 1
+	return o.newest[g] != nil && o.newest[g].Summary().Level >= store.SessionLevel && len(o.consensus.Configuration(g).Members()) > 1
 }
 
 // countSessionAnswer records that a session read was answered from the state after an index.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 )
@@ -73,9 +73,9 @@ func (l *readLoad) read() {
 	if r.world.Now() >= l.until {
 		return
 	}
-	op := kv.Op{Kind: kv.Exists, Key: r.keyIn(l.partitions[l.sent%len(l.partitions)])}
+	op := store.Op{Kind: store.Exists, Key: r.keyIn(l.partitions[l.sent%len(l.partitions)])}
 	l.sent++
-	call := &router.Call{Ops: []kv.Op{op}, Linearizable: true, Timeout: time.Second, Done: func(*router.Call) {}} // only leaders answer it
+	call := &router.Call{Ops: []store.Op{op}, Linearizable: true, Timeout: time.Second, Done: func(*router.Call) {}} // only leaders answer it
 	r.world.Send(l.client, router.Submit{Calls: []*router.Call{call}})
 	r.world.After(time.Duration(float64(time.Second)/l.perSecond), l.read)
 }

@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -47,7 +47,7 @@ func (l *lane) drawStreamed() *operation {
 	case l.chance.Chance(0.04):
 		templates = rareStreamWrites
 	case l.chance.Chance(0.15):
-		e.ops, commands = []kv.Op{l.drawCommand(e, "MULTI key")}, 3
+		e.ops, commands = []store.Op{l.drawCommand(e, "MULTI key")}, 3
 	}
 	queue := string(e.name) + "a"
 	last := int(l.seen[queue].version)
@@ -72,7 +72,7 @@ func (l *lane) watchStreams(e *operation) {
 	e.unseen = -1
 	if e.blocks && bytes.HasSuffix(op.Key, []byte("b")) {
 		e.call.Parked = func() {
-			if length := l.peek(l.locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == kv.OK {
+			if length := l.peek(l.locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == store.OK {
 				e.unseen, _ = strconv.Atoi(strings.Trim(string(length.Value), ":\r\n"))
 			}
 		}
@@ -99,8 +99,8 @@ func (l *lane) watchStreams(e *operation) {
 func (r *run) readerHasEntry(e *operation) bool {
 	op := e.ops[0]
 	partition, key, after := r.locate(op.Key), string(op.Key), string(op.Args[len(op.Args)-1])
-	if exists := r.peek(partition, kv.Op{Kind: kv.Exists, Key: op.Key}); exists.Type != collection.StreamType {
-		return after == ">" && exists.Code == kv.OK
+	if exists := r.peek(partition, store.Op{Kind: store.Exists, Key: op.Key}); exists.Type != collection.StreamType {
+		return after == ">" && exists.Code == store.OK
 	}
 	switch after {
 	case "$":
@@ -122,13 +122,13 @@ func (r *run) checkStreamReaders() {
 	}
 	l := &line{run: r, key: "readers"}
 	defer l.dismiss()
-	if r.ask(0, doOp("XGROUP", "CREATE", l.key, "g", "$", "MKSTREAM")).Code != kv.OK {
+	if r.ask(0, doOp("XGROUP", "CREATE", l.key, "g", "$", "MKSTREAM")).Code != store.OK {
 		return
 	}
 	var waiting []*router.Call
 	block := func(command ...string) {
 		settled := false
-		c := &router.Call{Ops: []kv.Op{doOp(command...)}, Block: true, Timeout: healLimit, Parked: func() { settled = true }}
+		c := &router.Call{Ops: []store.Op{doOp(command...)}, Block: true, Timeout: healLimit, Parked: func() { settled = true }}
 		c.Done = func(*router.Call) {
 			settled, waiting = true, slices.DeleteFunc(waiting, func(other *router.Call) bool { return other == c })
 		}
@@ -136,8 +136,8 @@ func (r *run) checkStreamReaders() {
 		l.waiters, waiting = append(l.waiters, c), append(waiting, c)
 		r.waitFor(func() bool { return settled }, healLimit)
 	}
-	wakeAll := func(op kv.Op) {
-		if r.ask(0, op).Code == kv.OK && !r.waitFor(func() bool { return len(waiting) == 0 }, healLimit) && !r.over() {
+	wakeAll := func(op store.Op) {
+		if r.ask(0, op).Code == store.OK && !r.waitFor(func() bool { return len(waiting) == 0 }, healLimit) && !r.over() {
 			r.failf(check.WaitersServed, "%d readers of a stream stayed blocked for %v after %v", len(waiting), healLimit, op)
 		}
 	}
@@ -145,8 +145,8 @@ func (r *run) checkStreamReaders() {
 		block("XREAD", "BLOCK", "0", "STREAMS", l.key, "$")
 	}
 	wakeAll(doOp("XADD", l.key, "1-0", "f", "v"))
-	if r.ask(0, doOp("XGROUP", "SETID", l.key, "g", "$")).Code == kv.OK {
+	if r.ask(0, doOp("XGROUP", "SETID", l.key, "g", "$")).Code == store.OK {
 		block("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", l.key, ">")
-		wakeAll(kv.Op{Kind: kv.Delete, Key: []byte(l.key)})
+		wakeAll(store.Op{Kind: store.Delete, Key: []byte(l.key)})
 	}
 }

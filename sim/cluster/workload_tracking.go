@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -26,7 +26,7 @@ type cache struct {
 // A cached is a cached read. An invalidation that arrives before its reply takes effect after the reply, as the front
 // end arranges.
 type cached struct {
-	read    kv.Op
+	read    store.Op
 	value   []byte
 	replied bool
 }
@@ -62,9 +62,9 @@ func (c *connection) cacheAtRandom(chance *sim.Stream) {
 	})
 }
 
-func (r *run) drawCachedKey(chance *sim.Stream, kind kv.Kind) kv.Op {
+func (r *run) drawCachedKey(chance *sim.Stream, kind store.Kind) store.Op {
 	key := fmt.Appendf(nil, "%s%d", cachedPrefix, int(r.world.Now()/keyInterval)+chance.IntN(4))
-	return kv.Op{Kind: kind, Key: key, DB: uint8(firstCachedDB + chance.IntN(2))}
+	return store.Op{Kind: kind, Key: key, DB: uint8(firstCachedDB + chance.IntN(2))}
 }
 
 func (r *run) readCachedKey(chance *sim.Stream) {
@@ -72,7 +72,7 @@ func (r *run) readCachedKey(chance *sim.Stream) {
 	if len(caches) == 0 {
 		return
 	}
-	c, get := caches[chance.IntN(len(caches))], r.drawCachedKey(chance, kv.Get)
+	c, get := caches[chance.IntN(len(caches))], r.drawCachedKey(chance, store.Get)
 	submit := func(call *router.Call) { r.submitAnywhere(chance, call) }
 	if !c.cache.broadcast && chance.Chance(0.25) {
 		c.readByScript(get, submit)
@@ -82,14 +82,14 @@ func (r *run) readCachedKey(chance *sim.Stream) {
 }
 
 // read tracks a key, reads it and caches the result.
-func (c *connection) read(get kv.Op, submit func(*router.Call)) *cached {
+func (c *connection) read(get store.Op, submit func(*router.Call)) *cached {
 	e := &cached{read: get}
 	tracked := func(err error) {
 		if err != nil {
 			return
 		}
 		c.cache.entries = append(c.cache.entries, e)
-		submit(&router.Call{Ops: []kv.Op{get}, Linearizable: true, Timeout: usualTimeout, Done: func(call *router.Call) {
+		submit(&router.Call{Ops: []store.Op{get}, Linearizable: true, Timeout: usualTimeout, Done: func(call *router.Call) {
 			if e.replied = call.Err == nil; e.replied {
 				e.value = call.Results[0].Value
 			}
@@ -104,18 +104,18 @@ func (c *connection) read(get kv.Op, submit func(*router.Call)) *cached {
 }
 
 // readScript reads a key that it does not declare.
-var readScript = kv.NewScript([]byte("return redis.call('get', ARGV[1])"))
+var readScript = store.NewScript([]byte("return redis.call('get', ARGV[1])"))
 
 // readByScript makes a script read a key, tracks the keys that it reports, and caches the result.
-func (c *connection) readByScript(get kv.Op, submit func(*router.Call)) {
+func (c *connection) readByScript(get store.Op, submit func(*router.Call)) {
 	script := readScript.Op([][]byte{get.Key}, 0, false)
 	script.DB, script.ListReads = get.DB, true
 	c.Mark(func(mark pubsub.Mark, err error) {
 		if err != nil {
 			return
 		}
-		submit(&router.Call{Ops: []kv.Op{script}, Timeout: usualTimeout, Done: func(call *router.Call) {
-			if call.Err != nil || call.Results[0].Code != kv.OK || c.ended {
+		submit(&router.Call{Ops: []store.Op{script}, Timeout: usualTimeout, Done: func(call *router.Call) {
+			if call.Err != nil || call.Results[0].Code != store.OK || c.ended {
 				return
 			}
 			value, _, _ := reply.Parse(call.Results[0].Value)
@@ -129,25 +129,25 @@ func (c *connection) readByScript(get kv.Op, submit func(*router.Call)) {
 }
 
 func (r *run) writeCachedKey(chance *sim.Stream) {
-	op := r.drawCachedKey(chance, kv.Put)
+	op := r.drawCachedKey(chance, store.Put)
 	op.Value = fmt.Append(nil, r.world.Now())
-	ops, partition := []kv.Op{op}, r.locate(op.Key)
+	ops, partition := []store.Op{op}, r.locate(op.Key)
 	switch n := chance.IntN(400); {
 	case n == 0:
-		ops[0] = kv.Op{Kind: kv.Clear, DB: op.DB, OnlyDB: true}
+		ops[0] = store.Op{Kind: store.Clear, DB: op.DB, OnlyDB: true}
 	case n == 1:
-		ops[0] = kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}
+		ops[0] = store.Op{Kind: store.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}
 	case n < 100:
-		ops[0].Kind, ops[0].TTL = kv.PutExpiring, chance.Between(time.Millisecond, longestCachedTTL).Milliseconds()
+		ops[0].Kind, ops[0].TTL = store.PutExpiring, chance.Between(time.Millisecond, longestCachedTTL).Milliseconds()
 	case n < 150:
-		ops[0] = kv.Op{Kind: kv.Delete, Key: op.Key, DB: op.DB}
+		ops[0] = store.Op{Kind: store.Delete, Key: op.Key, DB: op.DB}
 	case n < 200:
-		ops[0].Kind = kv.Append
+		ops[0].Kind = store.Append
 	case n < 250:
 		ops[0] = doOp("GETDEL", string(op.Key))
 		ops[0].DB = op.DB
 	case n < 300:
-		ops = []kv.Op{{Kind: kv.Begin, Key: op.Key}, op}
+		ops = []store.Op{{Kind: store.Begin, Key: op.Key}, op}
 	}
 	if ops[0].Keyless() && r.plan.Resizes() {
 		partition = router.Everywhere
@@ -170,9 +170,9 @@ func (d *drill) invalidations() {
 }
 
 // readCaughtUp returns the value that a read at the replica port of the connection's node would return.
-func (c *connection) readCaughtUp(d *drill, get kv.Op) (value []byte) {
+func (c *connection) readCaughtUp(d *drill, get store.Op) (value []byte) {
 	done := false
-	read := &router.Call{Ops: []kv.Op{get}, Session: c.replicaSession(), Timeout: healLimit, Done: func(read *router.Call) {
+	read := &router.Call{Ops: []store.Op{get}, Session: c.replicaSession(), Timeout: healLimit, Done: func(read *router.Call) {
 		done = true
 		if read.Err == nil {
 			value = read.Results[0].Value
@@ -187,11 +187,11 @@ func (c *connection) readCaughtUp(d *drill, get kv.Op) (value []byte) {
 func (d *drill) invalidationsAt(n actors.NodeID) {
 	c := d.open(n)
 	c.cache = &cache{}
-	op := func(kind kv.Kind) kv.Op { return kv.Op{Kind: kind, Key: d.key("cached"), DB: firstCachedDB} }
-	put, expiring := op(kv.Put), op(kv.PutExpiring)
+	op := func(kind store.Kind) store.Op { return store.Op{Kind: kind, Key: d.key("cached"), DB: firstCachedDB} }
+	put, expiring := op(store.Put), op(store.PutExpiring)
 	put.Value, expiring.TTL = []byte("value"), 2*promptly.Milliseconds()
 	expect := func(cause string, limit time.Duration, change func()) {
-		e := c.read(op(kv.Get), func(call *router.Call) {
+		e := c.read(op(store.Get), func(call *router.Call) {
 			d.run.world.Send(d.run.clients[1], router.Submit{Calls: []*router.Call{call}})
 		})
 		d.expect(d.run.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
@@ -203,9 +203,9 @@ func (d *drill) invalidationsAt(n actors.NodeID) {
 	before := c.hub.Announcements()
 	expect("a write", 0, func() { d.do(put) })
 	d.expect(c.cache.announced > before, check.AnnouncedWritesVisible, "an invalidation did not make sessions catch up")
-	d.expect(bytes.Equal(c.readCaughtUp(d, op(kv.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
-	expect("a flush", 0, func() { d.do(kv.Op{Kind: kv.Clear, DB: firstCachedDB, OnlyDB: true}) })
-	expect("a swap", 0, func() { d.do(kv.Op{Kind: kv.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
+	d.expect(bytes.Equal(c.readCaughtUp(d, op(store.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
+	expect("a flush", 0, func() { d.do(store.Op{Kind: store.Clear, DB: firstCachedDB, OnlyDB: true}) })
+	expect("a swap", 0, func() { d.do(store.Op{Kind: store.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
 	d.do(expiring)
 	expect("an expiry", healLimit, func() {})
 	if followers := d.followers(); len(followers) > 0 {

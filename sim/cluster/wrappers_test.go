@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -17,10 +17,10 @@ func TestWrappersHideNoMethod(t *testing.T) {
 	observe := func(m peer.StateMachine) peer.StateMachine {
 		return (&observedMachine{StateMachine: m, monitor: &monitor{}}).complete()
 	}
-	store, directory := node.NewMachine(time.Minute).(peer.Store), node.NewDirectory(ring.Map{})
+	partition, directory := node.NewMachine(time.Minute).(peer.Store), node.NewDirectory(ring.Map{})
 	observed := observe(node.NewMachine(time.Minute)).(peer.Store)
-	query := kv.Command{Large: true, Ops: []kv.Op{{Kind: kv.Get, Key: []byte("a")}}}.AppendTo(nil)
-	job, observedJob := store.StartRead(query, 0), observed.StartRead(query, 0)
+	query := store.Command{Large: true, Ops: []store.Op{{Kind: store.Get, Key: []byte("a")}}}.AppendTo(nil)
+	job, observedJob := partition.StartRead(query, 0), observed.StartRead(query, 0)
 	defer job.Cancel()
 	defer observedJob.Cancel()
 
@@ -28,10 +28,10 @@ func TestWrappersHideNoMethod(t *testing.T) {
 		inner, wrapper any
 		notForPeers    []string
 	}{
-		{store, observed, []string{"Digest", "Items"}},
+		{partition, observed, []string{"Digest", "Items"}},
 		{job, observedJob, nil},
-		{store.Capture(), observed.Capture(), nil},
-		{store.Restore(), observed.Restore(), []string{"Store", "Stream"}},
+		{partition.Capture(), observed.Capture(), nil},
+		{partition.Restore(), observed.Restore(), []string{"Store", "Stream"}},
 		{directory, observe(directory), []string{"Digest"}},
 		{directory.Capture(), observe(directory).Capture(), nil},
 		{directory.Restore(), observe(directory).Restore(), []string{"Next", "Close"}},

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 )
 
@@ -181,7 +181,7 @@ func (c *calls) finish() {
 	}
 }
 
-func describeResults(results []kv.Result, versions bool) (text string) {
+func describeResults(results []store.Result, versions bool) (text string) {
 	for i, r := range results {
 		if i > 0 {
 			text += ", "

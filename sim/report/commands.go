@@ -3,15 +3,15 @@ package report
 import (
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // redisNames has the Redis commands that correspond to typed operations.
-var redisNames = map[kv.Kind]string{
-	kv.Get: "GET", kv.Exists: "EXISTS", kv.Length: "STRLEN", kv.Size: "DBSIZE", kv.Scan: "SCAN", kv.Put: "SET", kv.PutExpiring: "SET",
-	kv.Delete: "DEL", kv.Add: "INCRBY", kv.Append: "APPEND", kv.Range: "GETRANGE", kv.Overwrite: "SETRANGE", kv.Require: "WATCH",
-	kv.Clear: "FLUSHALL", kv.RandomKey: "RANDOMKEY", kv.Swap: "SWAPDB", kv.Eval: "EVAL", kv.EvalReadOnly: "EVAL_RO",
+var redisNames = map[store.Kind]string{
+	store.Get: "GET", store.Exists: "EXISTS", store.Length: "STRLEN", store.Size: "DBSIZE", store.Scan: "SCAN", store.Put: "SET", store.PutExpiring: "SET",
+	store.Delete: "DEL", store.Add: "INCRBY", store.Append: "APPEND", store.Range: "GETRANGE", store.Overwrite: "SETRANGE", store.Require: "WATCH",
+	store.Clear: "FLUSHALL", store.RandomKey: "RANDOMKEY", store.Swap: "SWAPDB", store.Eval: "EVAL", store.EvalReadOnly: "EVAL_RO",
 }
 
 // describeCall is like [router.Call.String], but uses the names of Redis commands.
@@ -26,14 +26,14 @@ func describeCall(c *router.Call) string {
 	return strings.Join(texts, ", ")
 }
 
-func describeOp(o kv.Op) string {
+func describeOp(o store.Op) string {
 	name, hasName := redisNames[o.Kind]
 	switch {
-	case o.Kind == kv.Begin:
+	case o.Kind == store.Begin:
 		return "MULTI"
-	case o.Kind == kv.Clear && o.OnlyDB:
+	case o.Kind == store.Clear && o.OnlyDB:
 		name = "FLUSHDB"
-	case o.Kind == kv.Do && o.Validate() == nil:
+	case o.Kind == store.Do && o.Validate() == nil:
 		name, o.Args = strings.ToUpper(string(o.Args[0])), o.Args[1:]
 	case !hasName:
 		return o.String()

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 )
@@ -120,7 +120,7 @@ func TestCrashForgetsMailbox(t *testing.T) {
 func TestMessageBeforeStart(t *testing.T) {
 	r := NewRecorder()
 	c1 := actors.Ref{Node: actors.ClientBit | 1, Name: "client/1"}
-	asked := router.Submit{Calls: []*router.Call{{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("k")}}}}}
+	asked := router.Submit{Calls: []*router.Call{{Ops: []store.Op{{Kind: store.Get, Key: []byte("k")}}}}}
 	r.Observe(&sim.Event{Kind: sim.Sent, To: c1, Message: asked})
 	for _, m := range []actors.Message{actors.Started{}, asked} {
 		r.Observe(&sim.Event{Kind: sim.Received, Node: c1.Node, To: c1, Message: m})
@@ -138,7 +138,7 @@ func TestClientCrash(t *testing.T) {
 	r := NewRecorder()
 	c1 := actors.Ref{Node: actors.ClientBit | 1, Name: "client/1"}
 	ask := func(at time.Duration) {
-		one := &router.Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("k")}}}
+		one := &router.Call{Ops: []store.Op{{Kind: store.Get, Key: []byte("k")}}}
 		r.Observe(&sim.Event{At: at, Kind: sim.Received, Node: c1.Node, To: c1, Message: router.Submit{Calls: []*router.Call{one}}})
 	}
 	ask(1)

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -236,8 +236,8 @@ func TestViolationsOnPage(t *testing.T) {
 func noOrder(r *cluster.Report) {
 	var h check.History
 	p := h.NewProcess()
-	p.Invoke(r.Plan.Duration, kv.Op{Kind: kv.Put, Key: []byte("probe-0"), Value: []byte("alive")})
-	p.Answer(r.Plan.Duration+1, kv.Result{Code: kv.Mismatch})
+	p.Invoke(r.Plan.Duration, store.Op{Kind: store.Put, Key: []byte("probe-0"), Value: []byte("alive")})
+	p.Answer(r.Plan.Duration+1, store.Result{Code: store.Mismatch})
 	r.Judgement = h.Check(time.Minute)
 	r.Violations = append(r.Violations, check.Violation{Check: check.Linearizability, At: r.Simulated, Text: "no order of those on \"probe-0\""})
 }

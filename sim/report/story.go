@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/sim"
@@ -435,7 +435,7 @@ func (t *Story) decision(about check.About) []*line {
 	d := decided[about.Index-1]
 	text := fmt.Sprintf("entry %d of term %d was committed in %s, and node %v was the first to apply it",
 		d.entry.Index, d.entry.Term, partition(g), d.node)
-	if c, err := kv.DecodeCommand(d.entry.Data); err == nil && d.entry.Kind == raft.Command && about.Group != check.DirectoryGroup {
+	if c, err := store.DecodeCommand(d.entry.Data); err == nil && d.entry.Kind == raft.Command && about.Group != check.DirectoryGroup {
 		text += ", " + (&router.Call{Ops: c.Ops}).String()
 	}
 	return []*line{{d.at, always, text}}

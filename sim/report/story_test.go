@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -167,8 +167,8 @@ func TestStoryPanic(t *testing.T) {
 func TestStoryUnexplainedAnswer(t *testing.T) {
 	var h check.History
 	p, key := h.NewProcess(), []byte("k")
-	p.Invoke(1, kv.Op{Kind: kv.Get, Key: key})
-	p.Answer(2, kv.Result{Code: kv.OK, Value: []byte("a")})
+	p.Invoke(1, store.Op{Kind: store.Get, Key: key})
+	p.Answer(2, store.Result{Code: store.OK, Value: []byte("a")})
 	told := report.NewStory().Tell(cluster.Report{
 		Judgement:  h.Check(time.Minute),
 		Violations: []check.Violation{{Check: check.Linearizability, At: time.Second, Text: "no order"}},

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -247,7 +247,7 @@ func TestLockLifetime(t *testing.T) {
 		}
 		calls := make([]*client.Call, 1<<14)
 		for i := range calls {
-			calls[i] = &client.Call{Ops: []kv.Op{{Kind: kv.Get, Key: []byte("{t}")}}, Timeout: 2 * ttl, Done: func(*client.Call) {}}
+			calls[i] = &client.Call{Ops: []store.Op{{Kind: store.Get, Key: []byte("{t}")}}, Timeout: 2 * ttl, Done: func(*client.Call) {}}
 		}
 		db.Submit(calls)
 		time.Sleep(ttl)

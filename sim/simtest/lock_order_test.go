@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -194,9 +194,9 @@ func TestLockExpiresBehindOtherKeys(t *testing.T) {
 		ctx, db := t.Context(), c.Client()
 		deadline := time.Now().Add(5 * time.Second)
 		for batch := range 200 {
-			ops := make([]kv.Op, 1000)
+			ops := make([]store.Op, 1000)
 			for i := range ops {
-				ops[i] = kv.Op{Kind: kv.PutExpiring, Key: fmt.Appendf(nil, "{t}%d.%d", batch, i), ExpiresAt: deadline.UnixMilli()}
+				ops[i] = store.Op{Kind: store.PutExpiring, Key: fmt.Appendf(nil, "{t}%d.%d", batch, i), ExpiresAt: deadline.UnixMilli()}
 			}
 			if _, err := db.Do(ctx, ops...); err != nil {
 				t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -74,7 +74,7 @@ func TestScanPagesReturnEveryKeyWhileKeysMove(t *testing.T) {
 func TestScanContinuesAfterTheLongestKey(t *testing.T) {
 	simtest.Run(t, simtest.Config{}, func(t *testing.T, c *simtest.Cluster) {
 		ctx, db := t.Context(), c.Client()
-		want := []string{"", "a", strings.Repeat("b", kv.MaxKeyBytes), "c"}
+		want := []string{"", "a", strings.Repeat("b", store.MaxKeyBytes), "c"}
 		for _, key := range want {
 			if err := db.Put(ctx, key, nil); err != nil {
 				t.Fatal(err)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -104,7 +104,7 @@ func createKey(ctx context.Context, db, other *client.Client, way, key string, r
 		err = db.MSet(ctx, map[string]string{"a": "v", "b": "v", key: "v"})
 	case "submit":
 		done := make(chan error, 1)
-		db.Submit([]*client.Call{{Ops: []kv.Op{{Kind: kv.Put, Key: []byte(key)}}, Done: func(call *client.Call) { done <- call.Err }}})
+		db.Submit([]*client.Call{{Ops: []store.Op{{Kind: store.Put, Key: []byte(key)}}, Done: func(call *client.Call) { done <- call.Err }}})
 		err = <-done
 	}
 	return err

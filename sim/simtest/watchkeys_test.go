@@ -12,9 +12,9 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -172,7 +172,7 @@ func testMirror(t *testing.T, c *simtest.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	defer cancel()
 	db := c.Client()
-	runEverywhere(t, db, kv.SetNotificationsOp(notify.Keyspace|notify.Usual))
+	runEverywhere(t, db, store.SetNotificationsOp(notify.Keyspace|notify.Usual))
 
 	for round := range 8 {
 		following, stop := context.WithCancel(ctx)
@@ -185,7 +185,7 @@ func testMirror(t *testing.T, c *simtest.Cluster) {
 		}()
 		for i := range 12 {
 			if i == 8 {
-				runEverywhere(t, db, []kv.Op{{Kind: kv.Clear}, {Kind: kv.Swap, OtherDB: 1}}[round%2])
+				runEverywhere(t, db, []store.Op{{Kind: store.Clear}, {Kind: store.Swap, OtherDB: 1}}[round%2])
 			}
 			if err := db.Put(ctx, fmt.Sprint(round, ":", i), []byte("v")); err != nil {
 				t.Fatal(err)
@@ -212,9 +212,9 @@ func TestEarlierFlushEndsNoWatcher(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 		defer cancel()
 		db := c.Client()
-		runEverywhere(t, db, kv.SetNotificationsOp(notify.Keyspace|notify.Usual))
+		runEverywhere(t, db, store.SetNotificationsOp(notify.Keyspace|notify.Usual))
 		for round := range 40 { // each watcher stays open, so the next flush is on its way to the client when the next watcher starts
-			runEverywhere(t, db, kv.Op{Kind: kv.Clear})
+			runEverywhere(t, db, store.Op{Kind: store.Clear})
 			w, err := db.WatchKeys(ctx, "*")
 			if err != nil {
 				t.Fatal(err)
@@ -229,9 +229,9 @@ func TestEarlierFlushEndsNoWatcher(t *testing.T) {
 	})
 }
 
-func runEverywhere(t *testing.T, db *client.Client, op kv.Op) {
+func runEverywhere(t *testing.T, db *client.Client, op store.Op) {
 	done := make(chan error, 1)
-	call := &client.Call{Ops: []kv.Op{op}, Partition: router.Everywhere, Timeout: time.Minute}
+	call := &client.Call{Ops: []store.Op{op}, Partition: router.Everywhere, Timeout: time.Minute}
 	call.Done = func(call *client.Call) { done <- call.Err }
 	db.Submit([]*client.Call{call})
 	if err := <-done; err != nil {

@@ -16,7 +16,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A keyWriter writes numbered keys in order, and wraps around after the last key.
@@ -105,20 +105,20 @@ const bulkConcurrency = 32
 
 // fill writes size bytes under new keys.
 func (b bulkWriter) fill(ctx context.Context, size int64, progress func(int)) error {
-	return b.write(ctx, size/int64(b.value), func(n int64, value []byte) kv.Op {
+	return b.write(ctx, size/int64(b.value), func(n int64, value []byte) store.Op {
 		if b.long > 0 {
 			key := fmt.Appendf(nil, "%slong:%d", b.tag, n/int64(b.long/b.value))
-			return kv.Op{Kind: kv.Append, Key: key, Value: value, Long: true}
+			return store.Op{Kind: store.Append, Key: key, Value: value, Long: true}
 		}
-		return kv.Op{Kind: kv.Put, Key: fmt.Appendf(nil, "%s%d", b.tag, n), Value: value}
+		return store.Op{Kind: store.Put, Key: fmt.Appendf(nil, "%s%d", b.tag, n), Value: value}
 	}, progress)
 }
 
 // more overwrites a few keys until ctx ends, and then returns nil.
 func (b bulkWriter) more(ctx context.Context, progress func(int)) error {
 	const keys, endless = 64, 1 << 40
-	err := b.write(ctx, endless, func(n int64, value []byte) kv.Op {
-		return kv.Op{Kind: kv.Put, Key: fmt.Appendf(nil, "%smore:%d", b.tag, n%keys), Value: value}
+	err := b.write(ctx, endless, func(n int64, value []byte) store.Op {
+		return store.Op{Kind: store.Put, Key: fmt.Appendf(nil, "%smore:%d", b.tag, n%keys), Value: value}
 	}, progress)
 	if ctx.Err() != nil {
 		return nil
@@ -127,7 +127,7 @@ func (b bulkWriter) more(ctx context.Context, progress func(int)) error {
 }
 
 // write runs n operations, which op builds from a number and a value.
-func (b bulkWriter) write(ctx context.Context, n int64, op func(int64, []byte) kv.Op, progress func(int)) error {
+func (b bulkWriter) write(ctx context.Context, n int64, op func(int64, []byte) store.Op, progress func(int)) error {
 	var wait sync.WaitGroup
 	var taken atomic.Int64
 	errs := make([]error, bulkConcurrency)

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -96,7 +96,7 @@ var celeryQueues = []string{"high", "celery", "low"}
 // unacknowledged jobs, because no rule can join the queues.
 func (g *growthCluster) groupCeleryQueues(ctx context.Context) error {
 	kind, prefixes := directory.AddRules, []string{"unacked"}
-	if g.client.Map().Level >= kv.FidelityLevel {
+	if g.client.Map().Level >= store.FidelityLevel {
 		kind, prefixes = directory.GroupRules, slices.Concat(prefixes, celeryQueues, []string{"_kombu"})
 	}
 	var list []ring.Rule

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Throughput measures the throughput and latency of one or more servers. Its fields are the flags of "bench".
@@ -288,7 +288,7 @@ func turnOnRedelivery(ctx context.Context, cluster *processes.Cluster) error {
 	}
 	defer c.Close()
 	done := make(chan error, 1)
-	ops := []kv.Op{kv.SetRedeliveryOp(kv.Redelivery{On: true}, scope.AllParts)}
+	ops := []store.Op{store.SetRedeliveryOp(store.Redelivery{On: true}, scope.AllParts)}
 	c.Submit([]*router.Call{{Ops: ops, Partition: router.Everywhere, Done: func(call *router.Call) { done <- call.Err }}})
 	return <-done
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -164,7 +164,7 @@ func (r *run) writeBallast() {
 	for i := 0; ctx.Err() == nil; i++ {
 		key := keyIn(r.operator.Map().Map, i)
 		attempt, cancel := context.WithTimeout(ctx, time.Second)
-		_, _ = r.operator.Do(attempt, kv.Op{Kind: kv.Put, Key: key, Value: value, If: kv.IfPresent}) // faults make some fail
+		_, _ = r.operator.Do(attempt, store.Op{Kind: store.Put, Key: key, Value: value, If: store.IfPresent}) // faults make some fail
 		cancel()
 		sleep(ctx, ballastEvery)
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -111,7 +111,7 @@ func (r *run) probe(partition int) (problem func() error) {
 	unwritten := fmt.Errorf("partition %d accepts no write", partition)
 	r.background.Go(func() {
 		for ; r.ctx.Err() == nil; sleep(r.ctx, observeEvery) {
-			if _, err := r.operator.Do(r.ctx, kv.Op{Kind: kv.Delete, Key: key}); err == nil {
+			if _, err := r.operator.Do(r.ctx, store.Op{Kind: store.Delete, Key: key}); err == nil {
 				r.post(func() { unwritten = nil })
 				return
 			}
@@ -193,8 +193,8 @@ func (r *run) findDisagreement() error {
 // findOldLevel returns an error if an upgrade has not raised the feature level. A lost member holds the level back.
 func (r *run) findOldLevel() error {
 	v := r.view
-	if r.From != "" && len(v.Answers) == len(v.Members) && v.Level < kv.Level {
-		return fmt.Errorf("all nodes are upgraded, but the feature level is %d instead of %d", v.Level, kv.Level)
+	if r.From != "" && len(v.Answers) == len(v.Members) && v.Level < store.Level {
+		return fmt.Errorf("all nodes are upgraded, but the feature level is %d instead of %d", v.Level, store.Level)
 	}
 	return nil
 }

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/setup"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // ClientFlags are the flags with which a subcommand connects to a cluster.
@@ -48,8 +48,8 @@ func (f *ClientFlags) Validate() error {
 	switch {
 	case f.Timeout <= 0:
 		return errors.New("--timeout must be greater than 0")
-	case f.Database < 0 || f.Database >= kv.Databases:
-		return fmt.Errorf("--db is %d; it must be from 0 to %d", f.Database, kv.Databases-1)
+	case f.Database < 0 || f.Database >= store.Databases:
+		return fmt.Errorf("--db is %d; it must be from 0 to %d", f.Database, store.Databases-1)
 	case len(f.Addresses) == 0:
 		return errors.New("--addr is empty: specify a node, such as 127.0.0.1:" + setup.PeerPort)
 	}

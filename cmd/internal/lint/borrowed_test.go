@@ -15,19 +15,19 @@ var borrowedFields = map[string][]string{
 	"Result": {"Next", "Number", "Values", "Version"},
 }
 
-// ownMeaning lists the files of package kv that encode operations, or use the fields of Op with their own meaning.
+// ownMeaning lists the files of package store that encode operations, or use the fields of Op with their own meaning.
 var ownMeaning = []string{"encoding.go", "operation.go", "program_scan.go", "scan.go", "translate.go", "translate_render.go"}
 
 // The coordinator, backups and subscriptions use no kind that gives these fields their own meaning. So they must not name
-// the fields at all. Package kv builds ordinary results in many places, so there the rule covers only the fields of Op.
+// the fields at all. Package store builds ordinary results in many places, so there the rule covers only the fields of Op.
 func TestBorrowedFieldsAreUsedThroughAccessors(t *testing.T) {
 	exempt := 0
-	for _, pkg := range load(t, root+"/kv", root+"/kv/internal/coordinator", root+"/kv/backup", root+"/kv/pubsub") {
+	for _, pkg := range load(t, root+"/kv/store", root+"/kv/internal/coordinator", root+"/kv/backup", root+"/kv/pubsub") {
 		for _, file := range pkg.Syntax {
 			name := filepath.Base(pkg.Fset.File(file.Pos()).Name())
 			for _, decl := range file.Decls {
 				uses := borrowedUses(pkg.TypesInfo, decl, "Op")
-				if pkg.Name != "kv" {
+				if pkg.Name != "store" {
 					uses = append(uses, borrowedUses(pkg.TypesInfo, decl, "Result")...)
 				} else if slices.Contains(ownMeaning, name) || isAccessor(decl) {
 					exempt += len(uses)
@@ -44,12 +44,12 @@ func TestBorrowedFieldsAreUsedThroughAccessors(t *testing.T) {
 	}
 }
 
-// borrowedUses returns the places in a declaration that name a borrowed field of a struct of package kv.
+// borrowedUses returns the places in a declaration that name a borrowed field of a struct of package store.
 func borrowedUses(info *types.Info, decl ast.Decl, owner string) (uses []*ast.Ident) {
 	for n := range ast.Preorder(decl) {
 		name, _ := n.(*ast.Ident)
 		field, _ := info.Uses[name].(*types.Var)
-		if field == nil || field.Pkg().Name() != "kv" || !slices.Contains(borrowedFields[owner], name.Name) {
+		if field == nil || field.Pkg().Name() != "store" || !slices.Contains(borrowedFields[owner], name.Name) {
 			continue
 		}
 		if member, _, _ := types.LookupFieldOrMethod(field.Pkg().Scope().Lookup(owner).Type(), true, nil, name.Name); member == field {

@@ -20,7 +20,7 @@ import (
 // deterministic lists the packages whose every run must depend on nothing but what
 // is handed to them.
 var deterministic = []string{
-	"actors", "raft/field", "raft", "raft/journal", "raft/snapshot", "raft/peer", "kv", "ring", "kv/node", "kv/wire", "kv/router",
+	"actors", "raft/field", "raft", "raft/journal", "raft/snapshot", "raft/peer", "kv/store", "ring", "kv/node", "kv/wire", "kv/router",
 	"raft/internal/members", "raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/acl",
 	"kv/internal/portable", "kv/internal/geo", "kv/internal/hyperloglog", "kv/internal/rdb", "raft/scale", "raft/waits",
 	"kv/internal/table", "kv/internal/mix", "kv/internal/category", "kv/internal/longstring",

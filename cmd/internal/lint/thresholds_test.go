@@ -13,7 +13,7 @@ import (
 
 // serverPackages are the packages whose thresholds a simulation must reach.
 var serverPackages = []string{
-	"kv", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser", "kv/internal/table",
+	"kv/store", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser", "kv/internal/table",
 	"kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
 	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/snapshot", "raft/internal/waitlist",
 }
@@ -21,39 +21,39 @@ var serverPackages = []string{
 // unscaled lists the thresholds that raft/scale does not reduce, by reason.
 var unscaled = map[string]string{
 	"commands or connections beyond it are refused": `
-		kv.MaxCommandBytes kv.MaxLargeArgs kv.MaxLargeCommandBytes kv.MaxLargeOps kv.MaxLargeReplyBytes
-		kv.MaxLargeValueBytes kv.MaxOps kv.MaxPatternBytes kv.MaxSessionWindow kv.MaxSessions kv.maxAttachedBytes
-		kv.maxScriptRoundBytes kv.maxScriptWriteBytes kv.shortScriptBytes coordinator.maxCalls
+		store.MaxCommandBytes store.MaxLargeArgs store.MaxLargeCommandBytes store.MaxLargeOps store.MaxLargeReplyBytes
+		store.MaxLargeValueBytes store.MaxOps store.MaxPatternBytes store.MaxSessionWindow store.MaxSessions store.maxAttachedBytes
+		store.maxScriptRoundBytes store.maxScriptWriteBytes store.shortScriptBytes coordinator.maxCalls
 		coordinator.maxRoundSteps coordinator.minAttempts coordinator.maxUploadBytes node.maxAskers peer.MaxBodyBytes
 		parser.MaxInlineBytes resp.MaxNameBytes parser.MaxSkippedBytes parser.loginArguments parser.guestArguments parser.loginBulkBytes
 		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
 		resp.maxSubscriptions resp.maxEventSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
-		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode coordinator.maxUserUploads kv.MaxAllowance`,
+		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode coordinator.maxUserUploads store.MaxAllowance`,
 	"a smaller value would weaken a documented guarantee": `
-		kv.MaxCensusBytes kv.MaxTimeLead kv.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished waitlist.maxUnusedSweeps`,
+		store.MaxCensusBytes store.MaxTimeLead store.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished waitlist.maxUnusedSweeps`,
 	"it is part of a format or of the protocol": `
-		table.readBytes kv.receiptBytes kv.MaxAudienceBytes kv.WholeSteps kv.onDisk kv.overAllowance
-		kv.databaseSection kv.maxSerial kv.minHashBits kv.stateSumBytes kv.stepIDBytes
+		table.readBytes store.receiptBytes store.MaxAudienceBytes store.WholeSteps store.onDisk store.overAllowance
+		store.databaseSection store.maxSerial store.minHashBits store.stateSumBytes store.stepIDBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
-		snapshot.maxPieces space.noCredit kv.maxLoggedScanKeyBytes`,
+		snapshot.maxPieces space.noCredit store.maxLoggedScanKeyBytes`,
 	"it is small already, or workloads with long values and small volumes reach it": `
-		coordinator.shortCallBytes kv.MaxShortOps kv.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem kv.tries
-		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts kv.sizeSamples
+		coordinator.shortCallBytes store.MaxShortOps store.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem store.tries
+		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts store.sizeSamples
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
 		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.restedAfter waitlist.maxSilentSweeps
 		node.calmMisses node.poorMisses node.transferTimeouts peer.leastHeldPieces waitlist.maxSilentTurnSweeps
 		parser.MaxPeekedArgs peer.longReplyBytes resp.maxScanPages router.maxExtensions feed.fewDeniedBytes`,
 	"it only decides which memory is kept, or how it is copied": `
-		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch kv.maxPrefetchedBytes kv.keptBytes kv.keptLocks
+		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch store.maxPrefetchedBytes store.keptBytes store.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
-		waitlist.keptKeys kv.keptReplyBytes kv.sharedBytes table.fewSlots table.leastMovedBytes table.sharedChunks
+		waitlist.keptKeys store.keptReplyBytes store.sharedBytes table.fewSlots table.leastMovedBytes table.sharedChunks
 		resp.pushOverhead resp.maxCrowdedRooms router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
 	"it only affects logs and error texts": `
-		kv.shown node.leastLostKeys resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
+		store.shown node.leastLostKeys resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
 	"it only saves a check that the small limits of simulations need": `
-		kv.ampleLimitBytes`,
+		store.ampleLimitBytes`,
 	"it concerns the kernel's socket queues, which simulated connections do not have": `
 		resp.checkEveryBytes`,
 	"it applies only while leaders run an older release": `
@@ -72,7 +72,7 @@ func TestThresholdsAreScaledOrListed(t *testing.T) {
 			}
 		}
 	}
-	if !scaled["router.maxBatchOps"] || !compared["kv.MaxPatternBytes"] {
+	if !scaled["router.maxBatchOps"] || !compared["store.MaxPatternBytes"] {
 		t.Fatal("the search misses known thresholds")
 	}
 	listed := strings.Fields(strings.Join(slices.Collect(maps.Values(unscaled)), " "))

@@ -14,9 +14,9 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -119,7 +119,7 @@ func TestRepairJournal(t *testing.T) {
 func TestRepairSnapshot(t *testing.T) {
 	p := startLoggedCluster(t, "--partitions", "1", "--snapshot-every", "1")
 	w := startWriters(t, p.localCluster, 1)
-	store(t, w.client, 300)
+	writeValues(t, w.client, 300)
 	waitUntil(t, p.localCluster, "node 2 has a snapshot", func(s clusterStatus) bool {
 		r := s.Partitions[0].Replicas
 		return len(r) == 3 && r[1].Node == 2 && r[1].Snapshot > 0
@@ -136,8 +136,8 @@ func TestRepairSnapshot(t *testing.T) {
 	w.readBack(t)
 }
 
-// store writes count values of 8 KiB.
-func store(t *testing.T, c *client.Client, count int) {
+// writeValues writes count values of 8 KiB.
+func writeValues(t *testing.T, c *client.Client, count int) {
 	t.Helper()
 	for i := range count {
 		if err := c.Put(t.Context(), fmt.Sprint("fill-", i), bytes.Repeat([]byte{byte(i)}, 8<<10)); err != nil {
@@ -221,7 +221,7 @@ func (p loggedCluster) wait(i int) (code int) {
 // running to allow a backup.
 func TestDeletedDirectories(t *testing.T) {
 	p := startLoggedCluster(t, "--partitions", "1")
-	waitUntil(t, p.localCluster, "the cluster is sound", func(s clusterStatus) bool { return s.Sound() && s.Level.Level == kv.Level })
+	waitUntil(t, p.localCluster, "the cluster is sound", func(s clusterStatus) bool { return s.Sound() && s.Level.Level == store.Level })
 	c, err := processes.DialAs(t.Context(), p.Redis[2], nil, nil)
 	if err != nil {
 		t.Fatal(err)

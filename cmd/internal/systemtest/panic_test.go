@@ -25,7 +25,7 @@ func buildWithBugs(t *testing.T) string {
 	const function = "func (s *Store) put(o *Op, old *table.Record) Result {\n"
 	const bug = `defer func() { if string(o.Value) == "boom" { panic("planted") } }()
 		for _, arg := range os.Args { if string(o.Value) == arg { wrong := *o; wrong.Value, o = []byte("wrong"), &wrong } }` + "\n"
-	original, _ := filepath.Abs("../../../kv/operation.go")
+	original, _ := filepath.Abs("../../../kv/store/operation.go")
 	source, err := os.ReadFile(original)
 	if err != nil || !strings.Contains(string(source), function) {
 		t.Fatalf("%s lacks %q: %v", original, function, err)

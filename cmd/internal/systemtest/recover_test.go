@@ -12,9 +12,9 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/recovery"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // recoverPods takes stopped pods through all steps of a recovery that may lose data.
@@ -73,9 +73,9 @@ func (p *pod) setsAcrossPartitions() {
 	p.t.Helper()
 	c := p.dial()
 	defer c.Close()
-	var ops []kv.Op
+	var ops []store.Op
 	for i := range 64 {
-		ops = append(ops, kv.Op{Kind: kv.Put, Key: fmt.Append(nil, "spread", i), Value: []byte("value")})
+		ops = append(ops, store.Op{Kind: store.Put, Key: fmt.Append(nil, "spread", i), Value: []byte("value")})
 	}
 	if _, err := c.Do(p.t.Context(), ops...); err != nil {
 		p.t.Fatal(err)

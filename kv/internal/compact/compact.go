@@ -1,6 +1,6 @@
 // Package compact stores a byte slice in 16 bytes instead of 24. A store has one such slice for every key.
 //
-// It is separate from package kv, which must not import unsafe. It reveals no address, so its users stay deterministic.
+// It is separate from package store, which must not import unsafe. It reveals no address, so its users stay deterministic.
 package compact
 
 import (

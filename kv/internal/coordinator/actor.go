@@ -1,7 +1,7 @@
 // Package coordinator runs the calls whose keys lie in several partitions.
 //
 // Every node has the actor, and the one on the leader of partition 0 does the work. It takes the waiting calls as a
-// round, runs them as a [kv.Program], and commits their operations by two-phase commit. There is one round at a time,
+// round, runs them as a [store.Program], and commits their operations by two-phase commit. There is one round at a time,
 // so there are no deadlocks. The actor keeps nothing that must survive: partition 0 holds the decisions and the
 // sessions, and each partition holds its locks. docs/internals/transactions.md describes the protocol.
 package coordinator
@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -23,7 +23,7 @@ import (
 )
 
 // Leadership tells the actor who leads partition 0. Leader is zero if that is not known, or if the cluster is below
-// [kv.KeyspaceLevel].
+// [store.KeyspaceLevel].
 type Leadership struct {
 	Leader actors.NodeID
 	Term   raft.Term
@@ -42,7 +42,7 @@ type Actor struct {
 	gate         peer.Gate
 
 	router     *router.Actor // nil until this node first leads
-	program    *kv.Program
+	program    *store.Program
 	initial    int         // the partition count of a cluster in which no key has moved
 	layout     ring.Layout // the committed layout; valid only while an epoch is open
 	mover      mover
@@ -53,7 +53,7 @@ type Actor struct {
 	// masterEpoch is the highest master epoch of any call or step. Steps pass it on, so it also follows moved keys.
 	masterEpoch uint64
 	// lastPublished holds the position of the newest message that a recent round has published in each partition.
-	lastPublished []kv.MessagePosition
+	lastPublished []store.MessagePosition
 
 	task        *task  // opens an epoch or runs a round; or nil
 	round       *round // or nil
@@ -215,9 +215,9 @@ func (a *Actor) advance() bool {
 
 // openEpoch fences off all earlier coordinators, learns what they have committed, and releases every partition.
 func (a *Actor) openEpoch() {
-	open := a.submit(0, kv.OpenEpochOp(uint64(a.leadership.Term)))
+	open := a.submit(0, store.OpenEpochOp(uint64(a.leadership.Term)))
 	a.await(open.isDone)
-	if open.Err != nil || open.Results[0].Code != kv.OK {
+	if open.Err != nil || open.Results[0].Code != store.OK {
 		a.openAfter = a.ctx.Now() + tickInterval
 		return
 	}
@@ -230,7 +230,7 @@ func (a *Actor) openEpoch() {
 		a.partitions = append(a.partitions, new(partition))
 	}
 	for i, p := range a.partitions {
-		p.committed = kv.StepID{}
+		p.committed = store.StepID{}
 		if i < len(committed) {
 			p.committed = committed[i]
 		}

@@ -1,8 +1,8 @@
 package coordinator
 
 import (
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A call across partitions has the same allowance as a command in one partition. Each of its steps and its reply must fit
@@ -27,27 +27,27 @@ func (r *round) allot(s *step) {
 		return
 	}
 	s.ops[0].SetSteps(len(r.used))
-	if len(r.used) > kv.WholeSteps {
+	if len(r.used) > store.WholeSteps {
 		s.portion = divided
 	}
 }
 
 // countOperation reports whether the part at hand has the memory for another operation of a step.
-func (r *round) countOperation(s *step, o *kv.Op) bool {
+func (r *round) countOperation(s *step, o *store.Op) bool {
 	r.opBytes += o.MemoryBytes()
 	if r.first && !r.requireAllowance(s.bytes+o.Bytes()) {
 		return false
 	}
-	return r.requireAllowance((r.opBytes + r.resultBytes) / kv.WholeSteps)
+	return r.requireAllowance((r.opBytes + r.resultBytes) / store.WholeSteps)
 }
 
 // countResult reports whether the part at hand may use a true result.
-func (r *round) countResult(s *step, result *kv.Result) bool {
+func (r *round) countResult(s *step, result *store.Result) bool {
 	r.resultBytes += len(result.Value)
 	if !r.first {
 		return len(result.Value) <= r.scale.Bytes(maxRoundReplyBytes)
 	}
-	isLimited := result.Code == kv.TooLarge || result.Code == kv.OnlyRanges
+	isLimited := result.Code == store.TooLarge || result.Code == store.OnlyRanges
 	// Only one step in each attempt gets more, because its results count against the allowance of the next step.
 	if isLimited && s.portion == divided && !r.enlarged && r.requireAllowance(r.resultBytes) {
 		s.portion, s.held, r.enlarged, r.guessed = whole, false, true, true
@@ -62,7 +62,7 @@ func (r *round) dropLongResults() {
 		return
 	}
 	for _, s := range r.used {
-		s.ops, s.results, s.held = make([]kv.Op, 1), nil, false
+		s.ops, s.results, s.held = make([]store.Op, 1), nil, false
 	}
 }
 

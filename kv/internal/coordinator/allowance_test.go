@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
@@ -281,7 +281,7 @@ func (w *world) parseTransaction(texts []string) *command {
 	for _, text := range texts {
 		c.Ops = append(c.Ops, w.parse(text).Ops...)
 	}
-	c.Ops = append([]kv.Op{{Kind: kv.Begin, Key: c.Ops[0].Key}}, c.Ops...)
+	c.Ops = append([]store.Op{{Kind: store.Begin, Key: c.Ops[0].Key}}, c.Ops...)
 	c.Done = func(*router.Call) {
 		c.reply = "["
 		for _, r := range c.Results {

@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -31,7 +31,7 @@ func (h *heldAnswers) countReceivers(partition int, counts [][]byte) {
 		}
 		if c := m.call; c.command.Ops[m.op].Publishes() {
 			if c.counted == nil {
-				reply, _ := kv.DecodeReply(c.reply)
+				reply, _ := store.DecodeReply(c.reply)
 				c.counted = &reply
 			}
 			c.counted.Results[m.op].Value = counts[0]

@@ -3,8 +3,8 @@ package coordinator
 import (
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // An attempt is one run of the calls of a round.
@@ -16,8 +16,8 @@ type attempt struct {
 	tries      int
 	replyBytes int
 	current    *call
-	messages   []published          // in order
-	positions  []kv.MessagePosition // where the messages will be, once all results are true
+	messages   []published             // in order
+	positions  []store.MessagePosition // where the messages will be, once all results are true
 	shares     shares
 
 	// These fields describe the part that is running.
@@ -46,7 +46,7 @@ const (
 	maxReplies       = 50_000
 	maxSharedReplies = 8192
 	// maxReplyBytes leaves room for the rest of a decision.
-	maxReplyBytes = kv.MaxLargeCommandBytes - 2*maxRoundReplyBytes
+	maxReplyBytes = store.MaxLargeCommandBytes - 2*maxRoundReplyBytes
 	// maxRoundReplyBytes limits the replies of all calls but the first.
 	maxRoundReplyBytes = 4 << 20
 )
@@ -159,7 +159,7 @@ func (r *round) runCall(c *call) fate {
 		c.reply = c.preset
 	case first && len(c.reply) > maxReplyBytes:
 		r.rollBack(before)
-		c.preset = tooLarge(&c.command, kv.ErrorText(kv.TooLarge))
+		c.preset = tooLarge(&c.command, store.ErrorText(store.TooLarge))
 		c.reply = c.preset
 	case !first && r.replyBytes+len(c.reply) > r.scale.Bytes(maxRoundReplyBytes):
 		r.rollBack(before)
@@ -222,13 +222,13 @@ func (r *round) runParts(c *call) (ran int, _ fate) {
 }
 
 // runPart runs the operations of one caller, and charges them to the share of the call at hand.
-func (r *round) runPart(ops []kv.Op, hurried bool) kv.PartOutcome {
+func (r *round) runPart(ops []store.Op, hurried bool) store.PartOutcome {
 	r.hurried, r.unreachable, r.overworked = hurried, false, false
 	r.replies, r.wary = 0, 0
 	r.opBytes, r.resultBytes, r.neededBytes = 0, 0, 0
-	if hurried && kv.HasScript(ops) {
+	if hurried && store.HasScript(ops) {
 		r.overworked = true
-		return kv.PartOutcome{}
+		return store.PartOutcome{}
 	}
 	tries := r.tries
 	outcome := r.program.RunPart(ops)
@@ -256,18 +256,18 @@ func (r *round) rollBack(to mark) {
 }
 
 // tooLarge returns the reply to a command that exceeds a limit.
-func tooLarge(c *kv.Command, text string) []byte {
+func tooLarge(c *store.Command, text string) []byte {
 	var w reply.Writer
 	w.Error(text)
-	results, cause := make([]kv.Result, len(c.Ops)), 0
+	results, cause := make([]store.Result, len(c.Ops)), 0
 	for i := range results {
-		results[i].Code = kv.TooLarge
+		results[i].Code = store.TooLarge
 	}
-	if len(results) > 1 && c.Ops[0].Kind == kv.Begin {
-		results[0].Code, cause = kv.Aborted, 1
+	if len(results) > 1 && c.Ops[0].Kind == store.Begin {
+		results[0].Code, cause = store.Aborted, 1
 	}
-	if o := &c.Ops[cause]; cause > 0 || o.Kind == kv.Do || o.IsScript() {
+	if o := &c.Ops[cause]; cause > 0 || o.Kind == store.Do || o.IsScript() {
 		results[cause].Value = w.Buf
 	}
-	return kv.Reply{Verdict: kv.Applied, Results: results}.AppendTo(nil)
+	return store.Reply{Verdict: store.Applied, Results: results}.AppendTo(nil)
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -23,15 +23,15 @@ func (w *world) measure() *cost {
 	var total cost
 	w.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		q, _ := e.Message.(message.Request)
-		c, err := kv.DecodeCommand(q.Body)
+		c, err := store.DecodeCommand(q.Body)
 		if err != nil || len(c.Ops) < 2 {
 			return
 		}
 		h, _ := c.Ops[0].StepHeader()
 		switch c.Ops[0].Kind {
-		case kv.Try:
+		case store.Try:
 			total.tries++
-		case kv.Step:
+		case store.Step:
 			total.attempts = max(total.attempts, int(h.ID.Attempt))
 		}
 	})
@@ -39,13 +39,13 @@ func (w *world) measure() *cost {
 }
 
 // transact runs operations as a transaction, and returns their results.
-func (w *world) transact(ops []kv.Op) []kv.Result {
+func (w *world) transact(ops []store.Op) []store.Result {
 	w.t.Helper()
 	done := false
-	c := &router.Call{Ops: append([]kv.Op{{Kind: kv.Begin, Key: []byte("a")}}, ops...), Done: func(*router.Call) { done = true }}
+	c := &router.Call{Ops: append([]store.Op{{Kind: store.Begin, Key: []byte("a")}}, ops...), Done: func(*router.Call) { done = true }}
 	w.Send(client, router.Submit{Calls: []*router.Call{c}})
 	w.RunUntil(func() bool { return done }, time.Minute)
-	if c.Err != nil || c.Results[0].Code != kv.OK {
+	if c.Err != nil || c.Results[0].Code != store.OK {
 		w.t.Fatalf("%v, %.300v", c.Err, fmt.Sprint(c.Results))
 	}
 	return c.Results[1:]
@@ -58,7 +58,7 @@ func TestTransactionContinuesAfterManyErrors(t *testing.T) {
 		w.expect(w.start("SET a text", "RPUSH c x", "SADD d x", "XGROUP CREATE {c}s g 0 MKSTREAM"), "[OK][1][1][OK]")
 		cost := w.measure()
 		results := w.transact(append(w.parse("SET b marker").Ops, slices.Repeat(w.parse(failing).Ops, failures)...))
-		if i := slices.IndexFunc(results[1:], func(r kv.Result) bool { return r.Code != kv.Failed }); i >= 0 || cost.attempts > 2 {
+		if i := slices.IndexFunc(results[1:], func(r store.Result) bool { return r.Code != store.Failed }); i >= 0 || cost.attempts > 2 {
 			t.Errorf("%s: command %d has not failed, or %d attempts are too many", failing, i, cost.attempts)
 		}
 		w.expect(w.start("GET b", "LLEN c", "SCARD d"), "[marker][1][1]")
@@ -93,7 +93,7 @@ func TestScriptContinuesAfterManyErrors(t *testing.T) {
 func TestTriesFollowSwappedDatabases(t *testing.T) {
 	w := newWorld(t)
 	w.do("lua redis.call('select', 1) for i = 1, 30 do redis.call('rpush', '{c}' .. i, i) end return 1", "[1]")
-	ops := []kv.Op{{Kind: kv.Swap, OtherDB: 1}}
+	ops := []store.Op{{Kind: store.Swap, OtherDB: 1}}
 	for i := range 30 {
 		ops = append(ops, w.parse(fmt.Sprintf("LMOVE {c}%d a LEFT LEFT", i+1)).Ops...)
 	}
@@ -188,8 +188,8 @@ func TestAttemptsAreLimitedByTheirWork(t *testing.T) {
 	}
 	for links, want := range map[int]string{40: "[41]", 2000: "[-ERR the command was not complete after"} {
 		w, added := slowWorld(t), 0
-		w.onCommand(func(c kv.Command) {
-			if isStep(c) && c.Ops[1].Kind == kv.Exists && added < links {
+		w.onCommand(func(c store.Command) {
+			if isStep(c) && c.Ops[1].Kind == store.Exists && added < links {
 				added++
 				w.After(0, func() { w.start(fmt.Sprintf("SET {a}%d x", added)) })
 			}

@@ -2,8 +2,8 @@ package coordinator
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -24,7 +24,7 @@ const (
 
 // audiences holds the counts of a round.
 type audiences struct {
-	sizes map[kv.Audience]int // notCounted for the names in unasked
+	sizes map[store.Audience]int // notCounted for the names in unasked
 	bytes int
 
 	unasked      []string
@@ -35,7 +35,7 @@ type audiences struct {
 const notCounted = -1
 
 // countAudience is the counter of the program.
-func (a *Actor) countAudience(audience kv.Audience) int {
+func (a *Actor) countAudience(audience store.Audience) int {
 	r := a.round
 	k := &r.audiences
 	size, seen := k.sizes[audience]
@@ -48,7 +48,7 @@ func (a *Actor) countAudience(audience kv.Audience) int {
 			return 0
 		}
 		if k.sizes == nil {
-			k.sizes = map[kv.Audience]int{}
+			k.sizes = map[store.Audience]int{}
 		}
 		k.sizes[audience], k.unasked = notCounted, append(k.unasked, string(audience))
 		k.bytes += audienceBytes + len(audience)
@@ -86,7 +86,7 @@ func (k *audiences) receive(m wire.Census) {
 		return
 	}
 	for i, name := range k.question.Names {
-		k.sizes[kv.Audience(name)] = int(m.Counts[i])
+		k.sizes[store.Audience(name)] = int(m.Counts[i])
 	}
 	k.question = wire.CensusRequest{}
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -17,7 +17,7 @@ import (
 type call struct {
 	key     callKey
 	client  message.ReturnAddress
-	command kv.Command
+	command store.Command
 	bytes   int
 	number  uint64 // in the order of arrival
 	shape   shape
@@ -27,17 +27,17 @@ type call struct {
 	delayed bool          // its wait for a round is being counted: see [callQueue.noteDelayed]
 
 	// These fields are set when the call joins a round.
-	round     kv.StepID
+	round     store.StepID
 	seed      uint64
-	parts     int       // how many parts of its command still run in this round
-	reply     []byte    // the encoded reply from the last attempt
-	stepBytes int       // how much it has added to the steps of the last attempt
-	counted   *kv.Reply // nil, or that reply with the numbers of receivers of its messages
+	parts     int          // how many parts of its command still run in this round
+	reply     []byte       // the encoded reply from the last attempt
+	stepBytes int          // how much it has added to the steps of the last attempt
+	counted   *store.Reply // nil, or that reply with the numbers of receivers of its messages
 }
 
 // A callKey recognizes the copies of a call: by its session and serial, or by its sender if it only reads.
 type callKey struct {
-	session kv.Session
+	session store.Session
 	ref     actors.Ref
 	id      uint64
 }
@@ -63,8 +63,8 @@ const (
 
 var (
 	blocked      = message.Response{Outcome: message.Overloaded, Body: []byte(message.Blocked)}
-	invalidReply = kv.Reply{Verdict: kv.Invalid}.AppendTo(nil)
-	fencedReply  = kv.Reply{Verdict: kv.Fenced}.AppendTo(nil)
+	invalidReply = store.Reply{Verdict: store.Invalid}.AppendTo(nil)
+	fencedReply  = store.Reply{Verdict: store.Fenced}.AppendTo(nil)
 )
 
 func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
@@ -95,12 +95,12 @@ func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
 }
 
 func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
-	command, err := kv.DecodeCommand(body)
+	command, err := store.DecodeCommand(body)
 	if err != nil || command.Validate() != nil {
 		a.respond(from, message.Response{Outcome: message.Done, Body: invalidReply})
 		return
 	}
-	if len(command.Ops) == 1 && command.Ops[0].Kind == kv.Piece {
+	if len(command.Ops) == 1 && command.Ops[0].Kind == store.Piece {
 		a.receivePiece(from, &command, body)
 		return
 	}
@@ -116,10 +116,10 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	}
 	if len(command.Ops) == 0 {
 		a.uploads.drop(command.Session)
-	} else if command.Ops[0].Kind == kv.Join {
+	} else if command.Ops[0].Kind == store.Join {
 		a.uploads.join(c, a.allowance, a.ctx.Now())
 	}
-	if c.preset == nil && !kv.MaySpan(c.command.Ops) {
+	if c.preset == nil && !store.MaySpan(c.command.Ops) {
 		c.preset = invalidReply
 	}
 	if q.byKey == nil {
@@ -129,15 +129,15 @@ func (a *Actor) receiveCommand(from message.ReturnAddress, body []byte) {
 	q.count++
 	a.gathering.arrive(c.arrived, max(len(c.command.Parts), 1))
 	c.number, c.shape = q.count, shapeOf(c.command.Ops)
-	c.costly = c.shape.scripted || slices.ContainsFunc(c.command.Ops, func(o kv.Op) bool { return o.Kind == kv.Begin })
+	c.costly = c.shape.scripted || slices.ContainsFunc(c.command.Ops, func(o store.Op) bool { return o.Kind == store.Begin })
 	q.waiting, q.byKey[c.key], q.bytes = append(q.waiting, c), c, q.bytes+c.bytes
 }
 
-// receivePiece keeps a [kv.Piece], unless its command has to wait for other uploads or can never fit.
-func (a *Actor) receivePiece(from message.ReturnAddress, c *kv.Command, body []byte) {
-	_, bytes := kv.UploadOf(body)
+// receivePiece keeps a [store.Piece], unless its command has to wait for other uploads or can never fit.
+func (a *Actor) receivePiece(from message.ReturnAddress, c *store.Command, body []byte) {
+	_, bytes := store.UploadOf(body)
 	switch now := a.ctx.Now(); {
-	case c.Session.Serial > kv.MaxSessionWindow:
+	case c.Session.Serial > store.MaxSessionWindow:
 		a.respond(from, message.Response{Outcome: message.Done, Body: invalidReply})
 	case a.allowance > 0 && bytes > a.allowance:
 		a.respond(from, peer.RefuseUpload(bytes, a.allowance))
@@ -149,7 +149,7 @@ func (a *Actor) receivePiece(from message.ReturnAddress, c *kv.Command, body []b
 	}
 }
 
-func keyOf(c message.ReturnAddress, s kv.Session) callKey {
+func keyOf(c message.ReturnAddress, s store.Session) callKey {
 	s.Acked = 0
 	if s.ID != 0 {
 		return callKey{session: s}

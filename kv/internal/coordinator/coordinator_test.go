@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 )
@@ -45,8 +45,8 @@ func TestCommandsAcrossPartitions(t *testing.T) {
 
 func TestPipelineIsOneRound(t *testing.T) {
 	w, decisions := newWorld(t), 0
-	w.onCommand(func(c kv.Command) {
-		if c.Ops[0].Kind == kv.Decide {
+	w.onCommand(func(c store.Command) {
+		if c.Ops[0].Kind == store.Decide {
 			decisions++
 		}
 	})
@@ -97,10 +97,10 @@ func TestCallThatExceedsTheDisksDoesNotStopOthers(t *testing.T) {
 }
 
 // onCommand calls f with each command that is sent to a replica.
-func (w *world) onCommand(f func(kv.Command)) {
+func (w *world) onCommand(f func(store.Command)) {
 	w.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
 		if q, is := e.Message.(message.Request); is && !q.Read && strings.HasPrefix(e.To.Name, "peer") {
-			if c, err := kv.DecodeCommand(q.Body); err == nil && len(c.Ops) > 0 {
+			if c, err := store.DecodeCommand(q.Body); err == nil && len(c.Ops) > 0 {
 				f(c)
 			}
 		}
@@ -108,9 +108,9 @@ func (w *world) onCommand(f func(kv.Command)) {
 }
 
 // crashAt crashes nodes when the coordinator next sends a command that f accepts.
-func (w *world) crashAt(f func(kv.Command) bool, nodes ...actors.NodeID) {
+func (w *world) crashAt(f func(store.Command) bool, nodes ...actors.NodeID) {
 	crashed := false
-	w.onCommand(func(c kv.Command) {
+	w.onCommand(func(c store.Command) {
 		if !crashed && f(c) {
 			crashed = true
 			w.After(0, func() {
@@ -122,12 +122,12 @@ func (w *world) crashAt(f func(kv.Command) bool, nodes ...actors.NodeID) {
 	})
 }
 
-func isStep(c kv.Command) bool    { return c.Ops[0].Kind == kv.Step && len(c.Ops) > 1 }
-func isDecide(c kv.Command) bool  { return c.Ops[0].Kind == kv.Decide }
-func isRelease(c kv.Command) bool { return c.Ops[0].Kind == kv.Step && len(c.Ops) == 1 }
+func isStep(c store.Command) bool    { return c.Ops[0].Kind == store.Step && len(c.Ops) > 1 }
+func isDecide(c store.Command) bool  { return c.Ops[0].Kind == store.Decide }
+func isRelease(c store.Command) bool { return c.Ops[0].Kind == store.Step && len(c.Ops) == 1 }
 
 func TestCallRunsOnceWhenItsCoordinatorCrashes(t *testing.T) {
-	for i, moment := range []func(kv.Command) bool{isStep, isDecide, isRelease} {
+	for i, moment := range []func(store.Command) bool{isStep, isDecide, isRelease} {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			w := newWorld(t)
 			w.crashAt(moment, 1)

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
@@ -20,10 +20,10 @@ import (
 const libraryBytes = 20_000
 
 // runOp runs one operation, and returns its reply.
-func (w *world) runOp(op kv.Op, partition int) string {
+func (w *world) runOp(op store.Op, partition int) string {
 	w.t.Helper()
 	done := false
-	call := &router.Call{Ops: []kv.Op{op}, Partition: partition, Done: func(*router.Call) { done = true }}
+	call := &router.Call{Ops: []store.Op{op}, Partition: partition, Done: func(*router.Call) { done = true }}
 	w.Send(client, router.Submit{Calls: []*router.Call{call}})
 	w.RunUntil(func() bool { return done }, time.Minute)
 	if !done || call.Err != nil {
@@ -39,7 +39,7 @@ func (w *world) loadVersion(version int) {
 		redis.register_function('f', function(keys) for _, key in ipairs(keys) do redis.call('incr', key) end return %d end) --%s`,
 		version, strings.Repeat("-", libraryBytes))
 	change := functions.Change{Action: functions.Load, Policy: functions.Replace, Argument: text}
-	if got := w.runOp(kv.ChangeLibrariesOp(change), router.Everywhere); !strings.HasSuffix(got, "lib") {
+	if got := w.runOp(store.ChangeLibrariesOp(change), router.Everywhere); !strings.HasSuffix(got, "lib") {
 		w.t.Fatalf("the load has failed: %s", got)
 	}
 }
@@ -49,7 +49,7 @@ func (w *world) expectVersion(version int, lists ...string) {
 	w.t.Helper()
 	for _, list := range lists {
 		keys := slices.Collect(slices.Chunk([]byte(list), 1))
-		if got := w.runOp(kv.FunctionOp([]byte("f"), keys, len(keys), false), 0); got != fmt.Sprint(":", version) {
+		if got := w.runOp(store.FunctionOp([]byte("f"), keys, len(keys), false), 0); got != fmt.Sprint(":", version) {
 			w.t.Fatalf("with the keys %q, the function has returned %s instead of %d", list, got, version)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
@@ -24,7 +24,7 @@ func TestKeysWithAVeryLongCommonPrefixMoveInManyRounds(t *testing.T) {
 		}
 	})
 	keyOf := func(i int) string {
-		return strings.Repeat("k", []int{20_000, 70_000, kv.MaxKeyBytes - 2}[i%3]) + fmt.Sprint(i)
+		return strings.Repeat("k", []int{20_000, 70_000, store.MaxKeyBytes - 2}[i%3]) + fmt.Sprint(i)
 	}
 	valueBytes := func(i int) int { return []int{1, 2, 3, 4, 1 << 20}[i%5] } // the last is copied in pieces
 	for i := range keys {
@@ -57,7 +57,7 @@ func TestKeysWithAVeryLongCommonPrefixMoveInManyRounds(t *testing.T) {
 }
 
 func TestAConsumerLearnsThatItsStreamWithALongKeyIsGone(t *testing.T) {
-	w, key := newWorld(t), strings.Repeat("k", kv.MaxKeyBytes)
+	w, key := newWorld(t), strings.Repeat("k", store.MaxKeyBytes)
 	w.do("XGROUP CREATE "+key+" group $ MKSTREAM", "[OK]")
 	consumer := w.start("XREADGROUP GROUP group consumer BLOCK 0 STREAMS " + key + " >")
 	w.Run(time.Second)

@@ -1,7 +1,7 @@
 package coordinator
 
 import (
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -13,7 +13,7 @@ type longCopy struct {
 	key      string
 	layout   uint64 // the number of the layout under which it is copied
 	restarts int    // how often a value has changed
-	values   [kv.Tables]copiedValue
+	values   [store.Tables]copiedValue
 }
 
 type copiedValue struct {
@@ -42,7 +42,7 @@ func (c *longCopy) bytes() (bytes int) {
 }
 
 // forgetCopies is called when the destination may lack some pieces.
-func (c *longCopy) forgetCopies() { c.values = [kv.Tables]copiedValue{} }
+func (c *longCopy) forgetCopies() { c.values = [store.Tables]copiedValue{} }
 
 // nextToCopy returns the first of some databases whose value should be copied before the round.
 func (c *longCopy) nextToCopy(databases []byte) (db uint8, some bool) {
@@ -65,7 +65,7 @@ func (a *Actor) restartCopy(db uint8) {
 func (a *Actor) copyPiece(m move, db uint8) error {
 	c, key := &a.mover.long, []byte(a.mover.long.key)
 	v := &c.values[db]
-	export := kv.ExportPieceOp(db, key, v.next, a.mover.survey.roundBytes(a.scale.Bytes(moveBytes)))
+	export := store.ExportPieceOp(db, key, v.next, a.mover.survey.roundBytes(a.scale.Bytes(moveBytes)))
 	read := a.submit(a.layout.Locate(key), export)
 	a.awaitOrGiveUp(read)
 	if read.Err != nil {
@@ -73,7 +73,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 	}
 	result := &read.Results[0]
 	piece := result.ValuePiece()
-	if result.Code != kv.OK || (v.next != 0 && piece.Version != v.version) {
+	if result.Code != store.OK || (v.next != 0 && piece.Version != v.version) {
 		a.restartCopy(db)
 		return read.failure()
 	}
@@ -83,7 +83,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 	if err := a.mover.survey.checkCopy(a.router.Map().Map, gained, read.Partition, c.bytes()+len(piece.Bytes)); err != nil && !m.reversal {
 		return err
 	}
-	write := a.submit(m.to.Locate(key), m.force(kv.KeepPieceOp(&export, result, a.layout.Number)))
+	write := a.submit(m.to.Locate(key), m.force(store.KeepPieceOp(&export, result, a.layout.Number)))
 	a.awaitOrGiveUp(write)
 	if err := write.failure(); err != nil {
 		*v = copiedValue{}
@@ -98,7 +98,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 
 // completeCopy makes sure that the destination has a long value that the round has locked. It gives up the round while
 // the value may still be copied without a lock.
-func (r *round) completeCopy(m move, moved kv.MovedKey) error {
+func (r *round) completeCopy(m move, moved store.MovedKey) error {
 	c := &r.mover.long
 	c.prepare(string(moved.Key), r.layout) // the value may have become long since the range was measured
 	v := &c.values[moved.DB]

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -198,16 +198,16 @@ func (r *round) move(m move, goal ring.Resize) error {
 	if !r.readTime() {
 		return noLeader(0)
 	}
-	export := []kv.Op{m.export(m.keys, 2*r.mover.limit)}
+	export := []store.Op{m.export(m.keys, 2*r.mover.limit)}
 	if r.mover.pace.holdsWriters() {
 		r.ctx.Mark(markWritersHeld)
 		export = append(export, m.export(m.backlog, 0)) // a step locks its last range
 	}
-	hasFidelity := r.router.Map().Level >= kv.FidelityLevel
+	hasFidelity := r.router.Map().Level >= store.FidelityLevel
 	if hasFidelity {
-		export = append(export, kv.GetLibrariesOp(false), r.exportRemovals(m))
+		export = append(export, store.GetLibrariesOp(false), r.exportRemovals(m))
 	}
-	err := r.runEverywhere(m.span, func(int) []kv.Op { return export })
+	err := r.runEverywhere(m.span, func(int) []store.Op { return export })
 	if err != nil {
 		return err
 	}
@@ -238,13 +238,13 @@ func (r *round) move(m move, goal ring.Resize) error {
 		return err
 	}
 	layout := m.after(r.layout, goal, passed)
-	var importRemovals []kv.Op
+	var importRemovals []store.Op
 	if hasFidelity {
 		if importRemovals, err = r.distributeRemovals(m, layout, removalsAt); err != nil {
 			return err
 		}
 	}
-	order := kv.MessageOrder{Round: kv.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, Layout: layout}
+	order := store.MessageOrder{Round: store.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, Layout: layout}
 	for p := range m.span {
 		order.Partitions = append(order.Partitions, p)
 	}
@@ -252,12 +252,12 @@ func (r *round) move(m move, goal ring.Resize) error {
 	setLayout := m.keys.SetLayoutOp(layout).WithNotifications(settings.Notifications)
 	setLayout = setLayout.WithEviction(settings.Eviction).WithRedelivery(settings.Redelivery)
 	orderMessages := order.Op(nil)
-	err = r.runEverywhere(m.span+m.abandoned, func(p int) (ops []kv.Op) {
+	err = r.runEverywhere(m.span+m.abandoned, func(p int) (ops []store.Op) {
 		if p >= m.span {
-			return []kv.Op{m.export(m.keys, 0), setLayout} // the export locks the range
+			return []store.Op{m.export(m.keys, 0), setLayout} // the export locks the range
 		}
 		if len(imports[p]) > 0 {
-			ops = append(ops, m.force(kv.ImportKeysOp(imports[p])))
+			ops = append(ops, m.force(store.ImportKeysOp(imports[p])))
 		}
 		ops = append(append(ops, libraries.opsFor(p)...), setLayout)
 		if hasFidelity {
@@ -279,8 +279,8 @@ func (r *round) move(m move, goal ring.Resize) error {
 	return nil
 }
 
-// exported returns what the first step of a move has read. Its [kv.ExportRange] follows the header.
-func (s *step) exported() kv.RangeExport { return s.results[1].RangeExport() }
+// exported returns what the first step of a move has read. Its [store.ExportRange] follows the header.
+func (s *step) exported() store.RangeExport { return s.results[1].RangeExport() }
 
 // distribute returns the encoded keys that each partition gains, and the effect on the nodes' memory. It adjusts the size
 // of the next range.
@@ -300,7 +300,7 @@ func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 	var copied []byte // the key whose long values were copied beforehand
 	for _, s := range r.used {
 		bytes += max(len(s.exported().Moved), perKey*s.exported().Keys)
-		for moved := range kv.MovedKeys(s.exported().Moved) {
+		for moved := range store.MovedKeys(s.exported().Moved) {
 			if !m.keys.Holds(moved.Key) {
 				continue
 			}
@@ -326,7 +326,7 @@ func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 }
 
 // runEverywhere gives the first partitions a new step each, and fails unless all operations succeed.
-func (r *round) runEverywhere(span int, opsOf func(partition int) []kv.Op) error {
+func (r *round) runEverywhere(span int, opsOf func(partition int) []store.Op) error {
 	for p := range span {
 		s := r.stepOf(p)
 		s.rewind()
@@ -365,7 +365,7 @@ func (r *round) commitMove() error {
 		return errInterrupted
 	}
 	r.deciding = false
-	if q.Results[0].Code != kv.OK {
+	if q.Results[0].Code != store.OK {
 		r.epoch = 0
 		return errInterrupted
 	}
@@ -392,7 +392,7 @@ func (r *round) commitLayout(l ring.Layout, work int) error {
 func (q *request) failure() error {
 	switch {
 	case errors.Is(q.Err, router.ErrDiskFull):
-		return failureOf(q.Partition, []kv.Result{{Code: kv.DiskFull}})
+		return failureOf(q.Partition, []store.Result{{Code: store.DiskFull}})
 	case errors.Is(q.Err, router.ErrOverloaded):
 		return errInterrupted
 	case q.Err != nil:
@@ -401,13 +401,13 @@ func (q *request) failure() error {
 	return failureOf(q.Partition, q.Results)
 }
 
-func failureOf(partition int, results []kv.Result) error {
+func failureOf(partition int, results []store.Result) error {
 	for i := range results {
 		switch code := results[i].Code; code {
-		case kv.OK:
-		case kv.DiskFull:
+		case store.OK:
+		case store.DiskFull:
 			return noRoom(fmt.Sprintf("the disk of a node that holds partition %d is full", partition))
-		case kv.Mismatch, kv.Absent:
+		case store.Mismatch, store.Absent:
 			return errInterrupted
 		default:
 			return fmt.Errorf("partition %d has refused to move keys: %v", partition, code)

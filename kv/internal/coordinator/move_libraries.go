@@ -4,15 +4,15 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// From [kv.FidelityLevel] on, a move copies the function libraries of partition 0 to the partitions that have other libraries.
+// From [store.FidelityLevel] on, a move copies the function libraries of partition 0 to the partitions that have other libraries.
 // Those are the new and the unused groups. The first steps of a move return only digests, so later moves copy nothing.
 
 // A libraryCopy is what a move has to copy.
 type libraryCopy struct {
-	op         kv.Op // the [kv.ImportLibraries]
+	op         store.Op // the [store.ImportLibraries]
 	partitions []int
 	// isPartial means that more partitions lack the libraries than one round can serve. No keys may move until they have them.
 	isPartial bool
@@ -31,12 +31,12 @@ func (r *round) planLibraryCopy(m move, at int) (c libraryCopy, err error) {
 	}
 	r.ctx.Mark(markLibrariesCopied)
 	// Partition 0 keeps its earlier operations, whose results the move still needs.
-	source := append(slices.Clone(r.stepOf(0).ops[1:]), kv.GetLibrariesOp(true))
-	if err := r.runEverywhere(1, func(int) []kv.Op { return source }); err != nil {
+	source := append(slices.Clone(r.stepOf(0).ops[1:]), store.GetLibrariesOp(true))
+	if err := r.runEverywhere(1, func(int) []store.Op { return source }); err != nil {
 		return c, err
 	}
 	encoded := r.stepOf(0).results[len(source)].EncodedLibraries()
-	c.op = m.force(kv.ImportLibrariesOp(encoded))
+	c.op = m.force(store.ImportLibrariesOp(encoded))
 	if most := max(r.scale.Bytes(moveBytes)/max(len(encoded), 1), 1); len(c.partitions) > most {
 		c.partitions, c.isPartial = c.partitions[:most], true
 	}
@@ -44,9 +44,9 @@ func (r *round) planLibraryCopy(m move, at int) (c libraryCopy, err error) {
 }
 
 // opsFor returns the operations that the copy adds to the step of a partition.
-func (c libraryCopy) opsFor(partition int) []kv.Op {
+func (c libraryCopy) opsFor(partition int) []store.Op {
 	if slices.Contains(c.partitions, partition) {
-		return []kv.Op{c.op}
+		return []store.Op{c.op}
 	}
 	return nil
 }
@@ -55,7 +55,7 @@ func (c libraryCopy) opsFor(partition int) []kv.Op {
 func (r *round) copyLibraries(m move, c libraryCopy) error {
 	r.ctx.Mark(markLibrariesAhead)
 	// Every partition needs a new step, which replaces its export.
-	err := r.runEverywhere(m.span, func(p int) []kv.Op { return append(c.opsFor(p), kv.GetLibrariesOp(false)) })
+	err := r.runEverywhere(m.span, func(p int) []store.Op { return append(c.opsFor(p), store.GetLibrariesOp(false)) })
 	if err != nil {
 		return err
 	}

@@ -1,15 +1,15 @@
 package coordinator
 
 import (
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // A move places one range of keys by another partition count or other rules.
 type move struct {
-	keys kv.KeyRange
+	keys store.KeyRange
 	// backlog begins like keys, and ends where the change ends. If only the rules change, it ends with the current prefix.
-	backlog  kv.KeyRange
+	backlog  store.KeyRange
 	to       ring.Layout // only its count and its rules are set
 	reversal bool        // the keys return to their places before the change
 	spreads  bool        // the change adds partitions, or removes a rule
@@ -21,12 +21,12 @@ type move struct {
 // planMove returns the move of the whole backlog between a layout and a goal. If the layout is on its way to another
 // goal, or a reversal has begun, the keys first move back.
 func planMove(l ring.Layout, goal ring.Resize) move {
-	m := move{keys: kv.KeyRange{From: l.From, Until: l.Until}, to: ring.Layout{Count: l.Count, Rules: l.Rules}, reversal: true}
+	m := move{keys: store.KeyRange{From: l.From, Until: l.Until}, to: ring.Layout{Count: l.Count, Rules: l.Rules}, reversal: true}
 	if !l.Changing() || (l.Next == goal.Partitions && l.NextRules == goal.Rules && l.From == "") {
 		l.Next, l.NextRules = goal.Partitions, goal.Rules
-		m = move{keys: kv.KeyRange{From: l.Until}, to: ring.Layout{Count: l.Next, Rules: l.NextRules}, spreads: goal.Spreads(l)}
+		m = move{keys: store.KeyRange{From: l.Until}, to: ring.Layout{Count: l.Next, Rules: l.NextRules}, spreads: goal.Spreads(l)}
 	}
-	if keys, found := kv.RuleBacklog(l, m.reversal); found && l.Next == l.Count {
+	if keys, found := store.RuleBacklog(l, m.reversal); found && l.Next == l.Count {
 		m.keys = keys // the keys before it have the same place under both sets of rules
 	}
 	m.backlog, m.span = m.keys, l.Span()
@@ -47,7 +47,7 @@ func (m move) after(l ring.Layout, goal ring.Resize, passed uint64) ring.Layout 
 		l.Next, l.NextRules = m.to.Count, m.to.Rules
 		l.Until, l.Passed = m.keys.Until, l.Passed+passed
 	}
-	if _, rulesDiffer := kv.RuleBacklog(l, m.reversal); isLast || (l.Next == l.Count && !rulesDiffer) {
+	if _, rulesDiffer := store.RuleBacklog(l, m.reversal); isLast || (l.Next == l.Count && !rulesDiffer) {
 		return ring.Layout{Number: l.Number, Epoch: l.Epoch, Count: m.to.Count, Rules: m.to.Rules}
 	}
 	return l
@@ -60,14 +60,14 @@ func (m *move) endBefore(next []byte) {
 	}
 }
 
-// export returns the [kv.ExportRange] of some keys of the move.
-func (m move) export(keys kv.KeyRange, bytes int) kv.Op {
-	return keys.Op(kv.ExportRange, m.to.Count, bytes).WithPrefixRules(m.to.Rules)
+// export returns the [store.ExportRange] of some keys of the move.
+func (m move) export(keys store.KeyRange, bytes int) store.Op {
+	return keys.Op(store.ExportRange, m.to.Count, bytes).WithPrefixRules(m.to.Rules)
 }
 
 // force lets an operation pass the leader's check of the memory limit: see room.go. A move that spreads keys frees disk
 // space, so it may also use what a full disk keeps for commands that add no data overall.
-func (m move) force(o kv.Op) kv.Op {
+func (m move) force(o store.Op) store.Op {
 	o.Forced, o.Grows = true, !m.spreads
 	return o
 }

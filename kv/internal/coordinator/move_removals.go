@@ -4,26 +4,26 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/removals"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// From [kv.FidelityLevel] on, a move carries the recent removals of its range, so that a WATCH of an absent key stays valid.
+// From [store.FidelityLevel] on, a move carries the recent removals of its range, so that a WATCH of an absent key stays valid.
 
 // exportRemovals returns the last operation of a move's first steps. A shorter range may have just as many removals, so they
 // are left behind if they could keep the change from finding room.
-func (r *round) exportRemovals(m move) kv.Op {
+func (r *round) exportRemovals(m move) store.Op {
 	bytes := r.mover.survey.diskBytes(maxMoveBytes) / r.layout.Span()
 	if errors.As(r.mover.paused, new(noRoom)) {
 		bytes = 0
 	}
-	return m.keys.Op(kv.ExportRemovals, m.to.Count, bytes).WithPrefixRules(m.to.Rules)
+	return m.keys.Op(store.ExportRemovals, m.to.Count, bytes).WithPrefixRules(m.to.Rules)
 }
 
-// distributeRemovals returns the [kv.ImportRemovals] of each partition, for a move that leads to the given layout. The exports
+// distributeRemovals returns the [store.ImportRemovals] of each partition, for a move that leads to the given layout. The exports
 // are at the given index of the results.
-func (r *round) distributeRemovals(m move, after ring.Layout, at int) (imports []kv.Op, err error) {
+func (r *round) distributeRemovals(m move, after ring.Layout, at int) (imports []store.Op, err error) {
 	exports := make([]removals.Transfer, m.span)
 	for _, s := range r.used {
 		export, ok := removals.DecodeTransfer(s.results[at].Value)

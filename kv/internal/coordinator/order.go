@@ -4,19 +4,19 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A round ends each of its steps with operations that give its messages, and its results of TIME, their place among
-// those of the partition: see [kv.MessageOrder] and [kv.ReserveTime].
+// those of the partition: see [store.MessageOrder] and [store.ReserveTime].
 
 // continueTime makes TIME continue after the results that the round's partitions have returned to other scripts. It
-// returns [kv.Program.LastTime].
+// returns [store.Program.LastTime].
 func (r *round) continueTime() int64 {
 	now := r.time*1000 + (r.ctx.Now() - r.began).Microseconds()
 	for _, s := range r.used {
 		for i := max(len(s.results)-2, 0); i < len(s.results); i++ {
-			if last := s.results[i].LastTime(); s.ops[i].Kind == kv.ReserveTime && last-now < kv.MaxTimeLead {
+			if last := s.results[i].LastTime(); s.ops[i].Kind == store.ReserveTime && last-now < store.MaxTimeLead {
 				r.timeFloor = max(r.timeFloor, last)
 			}
 		}
@@ -33,7 +33,7 @@ func (r *round) addOrder(timeBefore int64) {
 	}
 	steps := slices.DeleteFunc(slices.Clone(r.used), func(s *step) bool { return s.count == 1 })
 	if lastTime != timeBefore {
-		ops := slices.Repeat([]kv.Op{kv.ReserveTimeOp(lastTime)}, len(steps))
+		ops := slices.Repeat([]store.Op{store.ReserveTimeOp(lastTime)}, len(steps))
 		addToEach(steps, ops)
 	}
 	if len(r.messages) > 0 {
@@ -42,7 +42,7 @@ func (r *round) addOrder(timeBefore int64) {
 }
 
 func (r *round) orderMessages(steps []*step) {
-	order := kv.MessageOrder{Round: kv.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, After: slices.Clone(r.lastPublished)}
+	order := store.MessageOrder{Round: store.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, After: slices.Clone(r.lastPublished)}
 	ranks := map[int][]uint64{}
 	for i, m := range r.messages {
 		ranks[m.partition] = append(ranks[m.partition], uint64(i))
@@ -50,11 +50,11 @@ func (r *round) orderMessages(steps []*step) {
 			order.After = append(order.After, m.call.command.After...)
 		}
 	}
-	order.After = kv.MergePositions(order.After)
+	order.After = store.MergePositions(order.After)
 	for _, s := range steps {
 		order.Partitions = append(order.Partitions, s.partition)
 	}
-	ops := make([]kv.Op, len(steps))
+	ops := make([]store.Op, len(steps))
 	for i, s := range steps {
 		ops[i] = order.Op(ranks[s.partition])
 	}
@@ -63,16 +63,16 @@ func (r *round) orderMessages(steps []*step) {
 	}
 }
 
-// notePublished completes the [kv.Reply.Published] of each call. The stamp of a step stands for the entry that will
+// notePublished completes the [store.Reply.Published] of each call. The stamp of a step stands for the entry that will
 // settle it, because the partition publishes nothing in between.
 func (r *round) notePublished() {
-	var positions []kv.MessagePosition
+	var positions []store.MessagePosition
 	for i, m := range r.messages {
 		s := r.steps[m.partition]
-		positions = append(positions, kv.MessagePosition{Partition: m.partition, Stamp: s.results[s.count-1].MessageStamp()})
+		positions = append(positions, store.MessagePosition{Partition: m.partition, Stamp: s.results[s.count-1].MessageStamp()})
 		if i+1 == len(r.messages) || r.messages[i+1].call != m.call {
 			r.positions = append(r.positions, positions...)
-			m.call.reply = kv.WithPublished(m.call.reply, kv.MergePositions(positions))
+			m.call.reply = store.WithPublished(m.call.reply, store.MergePositions(positions))
 			positions = positions[:0]
 		}
 	}
@@ -87,15 +87,15 @@ func (r *round) rememberPositions() {
 	if len(r.positions) == 0 {
 		return
 	}
-	isOld := func(at kv.MessagePosition) bool { return at.Stamp+uint64(positionLifetime) < r.positions[0].Stamp }
-	r.lastPublished = kv.MergePositions(append(slices.DeleteFunc(r.lastPublished, isOld), r.positions...))
+	isOld := func(at store.MessagePosition) bool { return at.Stamp+uint64(positionLifetime) < r.positions[0].Stamp }
+	r.lastPublished = store.MergePositions(append(slices.DeleteFunc(r.lastPublished, isOld), r.positions...))
 }
 
 // addToEach adds one operation to each step, unless one of the steps is at the limits of a command. It reports whether
 // all the operations have true results.
-func addToEach(steps []*step, ops []kv.Op) (confirmed bool) {
+func addToEach(steps []*step, ops []store.Op) (confirmed bool) {
 	for i, s := range steps {
-		if s.count >= kv.MaxLargeOps || s.bytes+opBytes+ops[i].Bytes() > kv.MaxLargeCommandBytes {
+		if s.count >= store.MaxLargeOps || s.bytes+opBytes+ops[i].Bytes() > store.MaxLargeCommandBytes {
 			return false
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
@@ -35,12 +35,12 @@ func TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition(t *testing.T) {
 	w.net.Add("lag", network.Only{From: []actors.NodeID{4, 5, 6}, To: []actors.NodeID{subscriberNode}, Rule: lag})
 
 	publish := func(from actors.Ref, text string) {
-		transaction := &router.Call{Ops: []kv.Op{{Kind: kv.Begin}, w.parse("SET b 1").Ops[0], w.parse(text).Ops[0]}}
+		transaction := &router.Call{Ops: []store.Op{{Kind: store.Begin}, w.parse("SET b 1").Ops[0], w.parse(text).Ops[0]}}
 		transaction.Done = func(*router.Call) {}
 		w.Send(from, router.Submit{Calls: []*router.Call{transaction}})
 	}
 	decided := false
-	w.onCommand(func(c kv.Command) { decided = decided || isDecide(c) })
+	w.onCommand(func(c store.Command) { decided = decided || isDecide(c) })
 	publish(client, "SPUBLISH a first")
 	w.RunUntil(func() bool { return decided }, time.Second)
 	publish(otherClient, "SPUBLISH c second")

@@ -3,25 +3,25 @@ package coordinator
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A partition is what the coordinator knows about one partition beyond a round.
 type partition struct {
-	committed kv.StepID
+	committed store.StepID
 	// session has observed the last step, so that a try never goes to a replica that lacks that step.
 	session *router.Session
 	// failedUntil keeps rounds from using a partition whose leader has just failed to run a step.
 	failedUntil time.Duration
-	reusableOps []kv.Op  // the memory of the last step's operations, for the next step
-	release     *release // the newest release, until it has succeeded
+	reusableOps []store.Op // the memory of the last step's operations, for the next step
+	release     *release   // the newest release, until it has succeeded
 }
 
 // A release is sent until it has succeeded or a later one has replaced it, even if this node no longer leads. It cannot
 // do harm, because a partition refuses it once a later coordinator has been there.
 type release struct {
-	header kv.StepHeader
+	header store.StepHeader
 	due    bool
 	held   *heldAnswers // the answers that wait for the release, or nil
 
@@ -33,7 +33,7 @@ type release struct {
 // release has a partition settle its step of the last round, and unlock its keys.
 func (a *Actor) release(number int, held *heldAnswers) {
 	p := a.partitions[number]
-	header := kv.StepHeader{ID: kv.StepID{Epoch: a.epoch, Round: a.rounds + 1}, Committed: p.committed}
+	header := store.StepHeader{ID: store.StepID{Epoch: a.epoch, Round: a.rounds + 1}, Committed: p.committed}
 	p.release = (&release{header: header, held: held})
 	if held != nil {
 		held.releases++
@@ -47,7 +47,7 @@ func (a *Actor) sendRelease(number int, r *release) {
 		switch {
 		case c.Err != nil:
 			a.stopHolding(number, r, nil)
-		case c.Results[0].Code == kv.Mismatch && r.nextStep != nil && !r.nextStep.done:
+		case c.Results[0].Code == store.Mismatch && r.nextStep != nil && !r.nextStep.done:
 			r.overtaken = true
 		default:
 			a.stopHolding(number, r, c.Results[0].Receivers())
@@ -58,7 +58,7 @@ func (a *Actor) sendRelease(number int, r *release) {
 			r.due, a.releasesDue = true, true
 		}
 	}
-	call := &router.Call{Ops: []kv.Op{r.header.Op(kv.Step)}, Partition: number, Done: done}
+	call := &router.Call{Ops: []store.Op{r.header.Op(store.Step)}, Partition: number, Done: done}
 	a.toRouter(a.ctx.Self(), router.Submit{Calls: []*router.Call{call}})
 }
 
@@ -76,13 +76,13 @@ func (a *Actor) stopHolding(number int, r *release, counts [][]byte) {
 }
 
 // submitStep sends a step to the leader of a partition, for the task.
-func (a *Actor) submitStep(number int, ops []kv.Op) *request {
+func (a *Actor) submitStep(number int, ops []store.Op) *request {
 	q := &request{Call: router.Call{Ops: ops, Partition: number}}
 	if r := a.partitions[number].release; r != nil && r.held != nil && r.nextStep == nil {
 		r.nextStep = q
 		q.Done = func(c *router.Call) {
 			q.done = true
-			if c.Err == nil && c.Results[0].Code == kv.Aborted { // it has settled the committed step
+			if c.Err == nil && c.Results[0].Code == store.Aborted { // it has settled the committed step
 				a.stopHolding(number, r, c.Results[0].Receivers())
 			} else if r.overtaken {
 				a.stopHolding(number, r, nil)

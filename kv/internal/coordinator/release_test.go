@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
@@ -37,9 +37,9 @@ func TestReceiversAreCountedWhenAStepOvertakesTheRelease(t *testing.T) {
 	w.net.Add("lag", shortPacketsLag{})
 
 	decided := false
-	w.onCommand(func(c kv.Command) { decided = decided || isDecide(c) })
+	w.onCommand(func(c store.Command) { decided = decided || isDecide(c) })
 	var receivers string
-	transaction := &router.Call{Ops: []kv.Op{{Kind: kv.Begin}, w.parse("SET b 1").Ops[0], w.parse("SPUBLISH a news").Ops[0]}}
+	transaction := &router.Call{Ops: []store.Op{{Kind: store.Begin}, w.parse("SET b 1").Ops[0], w.parse("SPUBLISH a news").Ops[0]}}
 	transaction.Done = func(c *router.Call) { receivers = string(c.Results[2].Value) }
 	w.Send(client, router.Submit{Calls: []*router.Call{transaction}})
 	w.RunUntil(func() bool { return decided }, time.Second)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -16,7 +16,7 @@ import (
 // are not known, and sends the partitions their steps. The round is decided when an attempt has needed no guess.
 type round struct {
 	*Actor
-	id         kv.StepID // the ID of the current attempt
+	id         store.StepID // the ID of the current attempt
 	time       int64
 	timeFloor  int64 // see continueTime
 	began      time.Duration
@@ -56,12 +56,12 @@ const failurePause = 200 * time.Millisecond
 // runRound is the task of one round.
 func (a *Actor) runRound() {
 	if a.program == nil {
-		a.program = kv.NewProgram(a.initial, participants{a}, a.pace)
+		a.program = store.NewProgram(a.initial, participants{a}, a.pace)
 		a.program.SetAllowance(a.allowance)
 	}
 	a.program.SetLayout(a.layout)
 	a.program.SetLevel(a.router.Map().Level)
-	if a.router.Map().Level >= kv.AvailabilityLevel {
+	if a.router.Map().Level >= store.AvailabilityLevel {
 		a.program.SetCounter(a.countAudience)
 	}
 	r := a.beginRound()
@@ -88,7 +88,7 @@ func (a *Actor) runRound() {
 
 func (a *Actor) beginRound() *round {
 	a.rounds++
-	r := &round{Actor: a, id: kv.StepID{Epoch: a.epoch, Round: a.rounds}, seed: a.ctx.Rand(), steps: make([]*step, len(a.partitions))}
+	r := &round{Actor: a, id: store.StepID{Epoch: a.epoch, Round: a.rounds}, seed: a.ctx.Rand(), steps: make([]*step, len(a.partitions))}
 	a.round, r.began = r, a.ctx.Now()
 	return r
 }
@@ -115,7 +115,7 @@ func (r *round) takeCalls() {
 
 // readTime asks the leader of partition 0 for the wall-clock time, which is more reliable than this node's own clock.
 func (r *round) readTime() bool {
-	q := r.submit(0, kv.StepHeader{}.Op(kv.Try))
+	q := r.submit(0, store.StepHeader{}.Op(store.Try))
 	r.awaitOrGiveUp(q)
 	if q.Err != nil {
 		return false
@@ -124,8 +124,8 @@ func (r *round) readTime() bool {
 	return true
 }
 
-func (r *round) header(partition int) kv.StepHeader {
-	return kv.StepHeader{ID: r.id, Committed: r.partitions[partition].committed, Time: r.time, Seed: r.seed + uint64(partition)}
+func (r *round) header(partition int) store.StepHeader {
+	return store.StepHeader{ID: r.id, Committed: r.partitions[partition].committed, Time: r.time, Seed: r.seed + uint64(partition)}
 }
 
 // isConfirmed reports whether all results of the attempt were true, and the partitions hold exactly its operations.
@@ -149,7 +149,7 @@ func (r *round) sendSteps() {
 func (r *round) exchangeSteps() (requests []*request) {
 	for _, s := range r.used {
 		if s.needsSending() {
-			s.ops[0], s.id, s.results = r.header(s.partition).Op(kv.Step), r.id, nil
+			s.ops[0], s.id, s.results = r.header(s.partition).Op(store.Step), r.id, nil
 			s.ops[0].SetMasterEpoch(r.masterEpoch)
 			if r.allowance > 0 {
 				r.allot(s)
@@ -168,9 +168,9 @@ func (r *round) exchangeSteps() (requests []*request) {
 		case shortened && lacksSpace(q):
 		case q.Err != nil:
 			p.failedUntil = r.ctx.Now() + failurePause
-		case q.Results[0].Code == kv.Mismatch: // another coordinator has been there
+		case q.Results[0].Code == store.Mismatch: // another coordinator has been there
 			r.epoch = 0
-		case q.Results[0].Code == kv.OK:
+		case q.Results[0].Code == store.OK:
 			s.results, s.held, s.followed = q.Results, true, q.Followed
 			r.masterEpoch = max(r.masterEpoch, q.Results[0].MasterEpoch())
 			p.readSession().Observe(raft.Stamp(q.Stamp))
@@ -219,7 +219,7 @@ func (r *round) decide() {
 	r.deciding = false
 	r.noteProgress()
 	switch result := &q.Results[0]; result.Code {
-	case kv.OK:
+	case store.OK:
 		r.noteCommitted(d)
 		r.rememberPositions()
 		r.chargeCalls()
@@ -234,7 +234,7 @@ func (r *round) decide() {
 		}
 		r.calls = nil
 		r.end(answers)
-	case kv.Aborted:
+	case store.Aborted:
 		r.ctx.Mark(markRepeated)
 		for i, instead := range result.Objections() {
 			if len(instead) > 0 {
@@ -247,24 +247,24 @@ func (r *round) decide() {
 	}
 }
 
-func (a *Actor) noteCommitted(d kv.Decision) {
+func (a *Actor) noteCommitted(d store.Decision) {
 	for _, step := range d.Steps {
 		a.partitions[step.Partition].committed = step.ID
 	}
 }
 
 // decision returns the decision of the attempt, and the call of each of its answers.
-func (r *round) decision() (d kv.Decision, remembered []*call) {
+func (r *round) decision() (d store.Decision, remembered []*call) {
 	d.Epoch = r.epoch
 	for _, s := range r.used {
 		if !r.void && s.count > 1 {
-			d.Steps = append(d.Steps, kv.CommittedStep{Partition: s.partition, ID: s.id})
+			d.Steps = append(d.Steps, store.CommittedStep{Partition: s.partition, ID: s.id})
 		}
 	}
 	for _, c := range r.calls {
 		r.long = r.long || len(c.reply) > r.scale.Bytes(longBytes)
 		if c.command.Session.ID != 0 {
-			d.Answers = append(d.Answers, kv.Answer{Session: c.command.Session, Reply: c.reply, Quota: c.command.Quota})
+			d.Answers = append(d.Answers, store.Answer{Session: c.command.Session, Reply: c.reply, Quota: c.command.Quota})
 			remembered = append(remembered, c)
 		}
 	}

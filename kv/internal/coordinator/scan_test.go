@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // fill stores the keys k:1 to k:n.
@@ -79,9 +79,9 @@ func (w *world) pageInScript(cursor uint64) (next uint64, keys []string) {
 // pageOutside returns one page of a scan, as the Redis port does.
 func (w *world) pageOutside(cursor uint64) (next uint64, keys []string) {
 	const partitions = 4
-	partition, position := kv.ParseScanCursor(cursor, partitions)
+	partition, position := store.ParseScanCursor(cursor, partitions)
 	done := false
-	c := &router.Call{Ops: []kv.Op{{Kind: kv.Scan, Cursor: position, Limit: 1}}, Partition: partition, Done: func(*router.Call) { done = true }}
+	c := &router.Call{Ops: []store.Op{{Kind: store.Scan, Cursor: position, Limit: 1}}, Partition: partition, Done: func(*router.Call) { done = true }}
 	w.Send(client, router.Submit{Calls: []*router.Call{c}})
 	w.RunUntil(func() bool { return done }, time.Minute)
 	if c.Err != nil {
@@ -93,7 +93,7 @@ func (w *world) pageOutside(cursor uint64) (next uint64, keys []string) {
 	if c.Results[0].Next == nil {
 		return uint64(partition+1) % partitions, keys
 	}
-	return kv.ScanCursor(partition, partitions, c.Results[0].Next), keys
+	return store.ScanCursor(partition, partitions, c.Results[0].Next), keys
 }
 
 func TestCursorIsValidEverywhere(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
@@ -20,7 +20,7 @@ type shape struct {
 // shapeOps is how many operations of a call determine its shape.
 const shapeOps = 16
 
-func shapeOf(ops []kv.Op) shape {
+func shapeOf(ops []store.Op) shape {
 	const prime = 1099511628211 // of FNV
 	var h uint64
 	for i := range ops[:min(len(ops), shapeOps)] {
@@ -29,7 +29,7 @@ func shapeOf(ops []kv.Op) shape {
 		switch {
 		case o.IsScript():
 			name = o.ScriptHash()
-		case o.Kind == kv.Do:
+		case o.Kind == store.Do:
 			name = o.Args[0]
 		}
 		h = (h ^ uint64(o.Kind)) * prime
@@ -37,7 +37,7 @@ func shapeOf(ops []kv.Op) shape {
 			h = (h ^ uint64(b)) * prime
 		}
 	}
-	return shape{h, kv.HasScript(ops)}
+	return shape{h, store.HasScript(ops)}
 }
 
 const (

@@ -1,17 +1,17 @@
 package coordinator
 
-import "github.com/understudy-kv/understudy/kv"
+import "github.com/understudy-kv/understudy/kv/store"
 
 // A step is the share of one partition in a round.
 type step struct {
 	partition int
-	ops       []kv.Op // ops[0] is reserved for the header
+	ops       []store.Op // ops[0] is reserved for the header
 	// results holds the true results for a prefix of ops. The locks keep a result true as long as the operations before
 	// it stay the same.
-	results  []kv.Result
-	id       kv.StepID // the ID under which the step was last sent, or zero
-	held     bool      // the partition holds exactly ops, under that ID
-	followed bool      // the answers of the round wait for its release
+	results  []store.Result
+	id       store.StepID // the ID under which the step was last sent, or zero
+	held     bool         // the partition holds exactly ops, under that ID
+	followed bool         // the answers of the round wait for its release
 	portion  portion
 
 	// These fields describe the current attempt.
@@ -25,7 +25,7 @@ type step struct {
 const opBytes = 128
 
 // maxOps limits the operations of all steps together.
-const maxOps = kv.MaxLargeOps - 1
+const maxOps = store.MaxLargeOps - 1
 
 func (s *step) rewind() { s.count, s.bytes, s.args, s.tried, s.misses = 1, 4*opBytes, 0, 1, 0 }
 
@@ -33,7 +33,7 @@ func (s *step) needsSending() bool { return s.count > 1 && !s.held }
 
 // add appends an operation to the attempt. It returns the true result if the partition has run the same operations up
 // to this one, and otherwise nil.
-func (s *step) add(o *kv.Op) *kv.Result {
+func (s *step) add(o *store.Op) *store.Result {
 	s.bytes, s.args = s.bytes+opBytes+o.Bytes(), s.args+len(o.Args)
 	if at := s.count; at < len(s.results) && s.ops[at].Equal(o) {
 		s.count++
@@ -64,7 +64,7 @@ func (s *step) takeBack() {
 func (r *round) stepOf(partition int) *step {
 	s := r.steps[partition]
 	if s == nil {
-		s = &step{partition: partition, ops: append(r.partitions[partition].reusableOps, kv.Op{})}
+		s = &step{partition: partition, ops: append(r.partitions[partition].reusableOps, store.Op{})}
 		r.partitions[partition].reusableOps = nil
 		r.steps[partition], r.used = s, append(r.used, s)
 		s.rewind()
@@ -72,22 +72,22 @@ func (r *round) stepOf(partition int) *step {
 	return s
 }
 
-// participants implements [kv.Participants] for the round at hand.
+// participants implements [store.Participants] for the round at hand.
 type participants struct{ *Actor }
 
-var overLimit = kv.Result{Code: kv.TooLarge}
+var overLimit = store.Result{Code: store.TooLarge}
 
-func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
+func (p participants) Run(partition int, o *store.Op, need store.Need) store.Result {
 	r := p.round
 	p.pace(16)
 	s := r.stepOf(partition)
 	if r.unreachable = r.unreachable || r.isUnreachable(partition); r.unreachable {
 		return overLimit
 	}
-	if need == kv.Advisory {
+	if need == store.Advisory {
 		return r.advise(s, o)
 	}
-	if len(r.emitted) >= maxOps || s.bytes+opBytes+o.Bytes() > kv.MaxLargeCommandBytes || s.args+len(o.Args) > kv.MaxLargeArgs {
+	if len(r.emitted) >= maxOps || s.bytes+opBytes+o.Bytes() > store.MaxLargeCommandBytes || s.args+len(o.Args) > store.MaxLargeArgs {
 		return overLimit
 	}
 	if !r.countOperation(s, o) {
@@ -95,7 +95,7 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 	}
 	r.emitted = append(r.emitted, s)
 	known := s.add(o)
-	if (known == nil || known.Code == kv.OK) && o.Publishes() {
+	if (known == nil || known.Code == store.OK) && o.Publishes() {
 		r.messages = append(r.messages, published{r.current, r.program.Position(), partition})
 	}
 	if known != nil {
@@ -113,22 +113,22 @@ func (p participants) Run(partition int, o *kv.Op, need kv.Need) kv.Result {
 }
 
 // guess returns a result for the last operation of a step.
-func (r *round) guess(s *step, o *kv.Op, need kv.Need) kv.Result {
-	needed := need == kv.Needed || (need == kv.Doubtful && r.id.Attempt > 1)
+func (r *round) guess(s *step, o *store.Op, need store.Need) store.Result {
+	needed := need == store.Needed || (need == store.Doubtful && r.id.Attempt > 1)
 	if !needed && r.wary == 0 {
-		return kv.Guess(o)
+		return store.Guess(o)
 	}
 	if !r.mayTry(needed) {
 		return overLimit
 	}
 	result := r.try(s)
-	r.long = r.long || (result.Code == kv.TooLarge && !r.unreachable) // the step will return more than a try may
+	r.long = r.long || (result.Code == store.TooLarge && !r.unreachable) // the step will return more than a try may
 	switch {
-	case result.Code != kv.TooLarge || r.unreachable:
+	case result.Code != store.TooLarge || r.unreachable:
 	case !needed:
-		return kv.Guess(o)
-	case o.Kind == kv.Export: // the command may go on to name its other keys
-		return kv.Result{Code: kv.Absent}
+		return store.Guess(o)
+	case o.Kind == store.Export: // the command may go on to name its other keys
+		return store.Result{Code: store.Absent}
 	}
 	return result
 }
@@ -136,9 +136,9 @@ func (r *round) guess(s *step, o *kv.Op, need kv.Need) kv.Result {
 // noteResult stops guessing success for some operations after an error, because errors come in series and each wrong
 // guess may cost an attempt. The number of those operations grows with the attempts. So a few errors cost few tries,
 // and many errors cost few attempts.
-func (r *round) noteResult(result *kv.Result) {
+func (r *round) noteResult(result *store.Result) {
 	switch result.Code {
-	case kv.Failed, kv.WrongType, kv.NotANumber, kv.Overflow, kv.TooLarge:
+	case store.Failed, store.WrongType, store.NotANumber, store.Overflow, store.TooLarge:
 		if r.id.Attempt > 1 {
 			r.wary = 1 << min(2*r.id.Attempt, 30)
 		}
@@ -162,13 +162,13 @@ func (r *round) mayTry(needed bool) bool {
 }
 
 // advise asks the leader of a step's partition for the result of a read that is not part of the step.
-func (r *round) advise(s *step, o *kv.Op) kv.Result {
+func (r *round) advise(s *step, o *store.Op) store.Result {
 	if !r.mayTry(true) {
 		return overLimit
 	}
 	s.tried = 1 // the leader begins another trial
 	q := &r.tryRequest
-	q.Ops, q.Partition, q.Session = append(q.Ops[:0], r.header(s.partition).Op(kv.Try), *o), s.partition, nil
+	q.Ops, q.Partition, q.Session = append(q.Ops[:0], r.header(s.partition).Op(store.Try), *o), s.partition, nil
 	if !r.sendTry(q) {
 		return overLimit
 	}
@@ -193,7 +193,7 @@ const maxTryOps = 1024
 
 // try asks a replica for the result of the last operation of a step. In the first attempt that is the replica on this
 // node, if there is one. It may lack recent writes, so later attempts ask the leader.
-func (r *round) try(s *step) kv.Result {
+func (r *round) try(s *step) store.Result {
 	for s.misses <= 3 {
 		q := &r.tryRequest
 		q.Ops, q.Partition, q.Session = r.untried(s), s.partition, nil
@@ -203,7 +203,7 @@ func (r *round) try(s *step) kv.Result {
 		switch {
 		case !r.sendTry(q):
 			return overLimit
-		case q.Results[0].Code != kv.OK:
+		case q.Results[0].Code != store.OK:
 			s.tried, s.misses = 1, s.misses+1
 		default:
 			if s.tried += len(q.Ops) - 1; s.tried < s.count {
@@ -218,16 +218,16 @@ func (r *round) try(s *step) kv.Result {
 	return overLimit
 }
 
-func (r *round) isTooLongToTry(o *kv.Op) bool { return o.Bytes() > r.scale.Bytes(kv.MaxTryBytes) }
+func (r *round) isTooLongToTry(o *store.Op) bool { return o.Bytes() > r.scale.Bytes(store.MaxTryBytes) }
 
-// untried returns the next [kv.Try] of a step.
-func (r *round) untried(s *step) []kv.Op {
+// untried returns the next [store.Try] of a step.
+func (r *round) untried(s *step) []store.Op {
 	header := r.header(s.partition).TryOp(s.tried - 1)
 	rest := s.ops[s.tried:min(s.count, s.tried+r.scale.Count(maxTryOps))]
 	ops, bytes := append(r.tryRequest.Ops[:0], header), 0
-	for i := 0; i < len(rest) && bytes < r.scale.Bytes(kv.MaxTryBytes); i++ {
+	for i := 0; i < len(rest) && bytes < r.scale.Bytes(store.MaxTryBytes); i++ {
 		if r.isTooLongToTry(&rest[i]) {
-			ops = append(ops, kv.Op{Kind: kv.Exists})
+			ops = append(ops, store.Op{Kind: store.Exists})
 		} else {
 			ops, bytes = append(ops, rest[i]), bytes+rest[i].Bytes()
 		}

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A task is a coroutine, which is only ever active within the actor's Flush. It lets a round, and a script within it,
@@ -104,7 +104,7 @@ type request struct {
 func (q *request) isDone() bool { return q.done }
 
 // submit sends operations to the leader of a partition, for the task.
-func (a *Actor) submit(partition int, ops ...kv.Op) *request {
+func (a *Actor) submit(partition int, ops ...store.Op) *request {
 	q := &request{Call: router.Call{Ops: ops, Partition: partition}}
 	a.send(q)
 	return q

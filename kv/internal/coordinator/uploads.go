@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
@@ -12,7 +12,7 @@ import (
 // uploads are the pieces of long commands. Unlike a store, the coordinator keeps them in memory only. A client whose
 // pieces are gone sends them again, once a decision has shown that the command has not run.
 type uploads struct {
-	bySession map[kv.Session]*upload // the keys have no serial numbers: see sessionOf
+	bySession map[store.Session]*upload // the keys have no serial numbers: see sessionOf
 	bytes     int
 }
 
@@ -33,21 +33,21 @@ const (
 )
 
 var (
-	pieceKept    = kv.Reply{Verdict: kv.Applied, Results: []kv.Result{{Code: kv.OK}}}.AppendTo(nil)
-	crowdedReply = kv.Reply{Verdict: kv.Crowded}.AppendTo(nil)
-	piecesLost   = kv.Reply{Verdict: kv.PiecesLost}.AppendTo(nil)
+	pieceKept    = store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK}}}.AppendTo(nil)
+	crowdedReply = store.Reply{Verdict: store.Crowded}.AppendTo(nil)
+	piecesLost   = store.Reply{Verdict: store.PiecesLost}.AppendTo(nil)
 )
 
-func sessionOf(s kv.Session) kv.Session { return kv.Session{ID: s.ID, Born: s.Born} }
+func sessionOf(s store.Session) store.Session { return store.Session{ID: s.ID, Born: s.Born} }
 
-// keep takes a [kv.Piece] of a command that needs the given memory, and returns its reply.
-func (us *uploads) keep(c *kv.Command, needed int, now time.Duration) []byte {
+// keep takes a [store.Piece] of a command that needs the given memory, and returns its reply.
+func (us *uploads) keep(c *store.Command, needed int, now time.Duration) []byte {
 	piece, u := c.Ops[0].Value, us.bySession[sessionOf(c.Session)]
 	if us.bytes+len(piece) > maxUploadBytes || (u == nil && len(us.bySession) >= maxCalls) {
 		return crowdedReply
 	}
 	if us.bySession == nil {
-		us.bySession = map[kv.Session]*upload{}
+		us.bySession = map[store.Session]*upload{}
 	}
 	if u == nil {
 		u = &upload{pieces: map[uint64][]byte{}, began: now, byUser: c.Quota != 0}
@@ -61,7 +61,7 @@ func (us *uploads) keep(c *kv.Command, needed int, now time.Duration) []byte {
 }
 
 // admits is like hasRoom, but slow uploads of users give way. A user may declare too little, so what is stored counts too.
-func (us *uploads) admits(c *kv.Command, needed, limit int, now time.Duration) bool {
+func (us *uploads) admits(c *store.Command, needed, limit int, now time.Duration) bool {
 	const maxUserUploads = 256
 	own := us.bySession[sessionOf(c.Session)]
 	fits := func() bool {
@@ -85,7 +85,7 @@ func (us *uploads) admits(c *kv.Command, needed, limit int, now time.Duration) b
 // hasRoom reports whether the upload of a session may begin or continue. Its first piece reserves the memory of the whole
 // command, so that half-finished uploads cannot block each other. A round holds its command several times, so only a single
 // upload may take more than half of the limit. The client of a silent upload has probably died, so that upload does not count.
-func (us *uploads) hasRoom(s kv.Session, needed, limit int, now time.Duration) bool {
+func (us *uploads) hasRoom(s store.Session, needed, limit int, now time.Duration) bool {
 	if us.bySession[sessionOf(s)] != nil {
 		return true
 	}
@@ -98,7 +98,7 @@ func (us *uploads) hasRoom(s kv.Session, needed, limit int, now time.Duration) b
 	return reserved == 0 || reserved+needed <= limit/2
 }
 
-// join replaces the [kv.Join] of a call by the command that its pieces hold.
+// join replaces the [store.Join] of a call by the command that its pieces hold.
 func (us *uploads) join(c *call, maxBytes int, now time.Duration) {
 	session := c.command.Session
 	u := us.bySession[sessionOf(session)]
@@ -137,7 +137,7 @@ func (u *upload) joined(n uint64) []byte {
 }
 
 // drop frees the pieces of a session, which its client has acknowledged.
-func (us *uploads) drop(s kv.Session) {
+func (us *uploads) drop(s store.Session) {
 	if u := us.bySession[sessionOf(s)]; u != nil {
 		us.bytes -= u.bytes
 		delete(us.bySession, sessionOf(s))
@@ -145,7 +145,7 @@ func (us *uploads) drop(s kv.Session) {
 }
 
 func (us *uploads) expire(now time.Duration) {
-	maps.DeleteFunc(us.bySession, func(_ kv.Session, u *upload) bool { // any order: it is a sum
+	maps.DeleteFunc(us.bySession, func(_ store.Session, u *upload) bool { // any order: it is a sum
 		expired := now >= u.usedAt+uploadTimeout
 		if expired {
 			us.bytes -= u.bytes

@@ -10,11 +10,11 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -56,7 +56,7 @@ func newWorldOf(t *testing.T, s scale.Percent, owners [][]ring.NodeID, memoryBud
 			w.disks = append(w.disks, d)
 			return d
 		}})
-	m := ring.Map{Cluster: 1, Epoch: 1, Level: kv.Level, Owners: owners}
+	m := ring.Map{Cluster: 1, Epoch: 1, Level: store.Level, Owners: owners}
 	for id := range slices.Max(slices.Concat(owners...)) {
 		m.Members = append(m.Members, ring.Member{ID: id + 1})
 	}
@@ -64,9 +64,9 @@ func newWorldOf(t *testing.T, s scale.Percent, owners [][]ring.NodeID, memoryBud
 	config := node.Default(m)
 	config.Scale, config.Router.Scale, config.MemoryBudget = s, s, memoryBudget
 	config.Machine = func(g raft.GroupID) peer.StateMachine {
-		machine := node.NewMachine(time.Duration(kv.SessionTTL))
+		machine := node.NewMachine(time.Duration(store.SessionTTL))
 		node.SetScale(machine, s)
-		machine.Apply(raft.Entry{Kind: raft.Command, Stamp: 1, Data: kv.RaisePartition(kv.Level, wire.Partition(g), m.Partitions())})
+		machine.Apply(raft.Entry{Kind: raft.Command, Stamp: 1, Data: store.RaisePartition(store.Level, wire.Partition(g), m.Partitions())})
 		return machine
 	}
 	for _, member := range m.Members {
@@ -91,10 +91,10 @@ var replyLengths = regexp.MustCompile(`[*$]\d+\r\n`)
 
 // parse translates the text of a command. A text that begins with "lua " is a script.
 func (w *world) parse(text string) *command {
-	var t kv.Translation
+	var t store.Translation
 	args, problem := bytes.Fields([]byte(text)), ""
 	if script, is := strings.CutPrefix(text, "lua "); is {
-		problem = t.TranslateScript(kv.NewScript([]byte(script)), [][]byte{[]byte("0")}, false, false)
+		problem = t.TranslateScript(store.NewScript([]byte(script)), [][]byte{[]byte("0")}, false, false)
 	} else {
 		problem = t.Translate(redis.Find(args), args, false)
 	}
@@ -106,7 +106,7 @@ func (w *world) parse(text string) *command {
 		var out reply.Writer
 		if c.Err != nil {
 			out.Status(c.Err.(*router.Error).Code.String())
-		} else if c.Results[0].Code == kv.Absent && c.Block {
+		} else if c.Results[0].Code == store.Absent && c.Block {
 			out.Null()
 		} else {
 			t.Render(&out, c.Results)

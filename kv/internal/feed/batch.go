@@ -3,7 +3,7 @@ package feed
 import (
 	"sort"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/scale"
@@ -111,7 +111,7 @@ func (b *batch) addEntry(r *follower, in *entry) bool {
 	return true
 }
 
-func (b *batch) add(in *entry, e kv.Event) {
+func (b *batch) add(in *entry, e store.Event) {
 	if b.First == 0 {
 		b.First = in.stamp
 	}
@@ -123,7 +123,7 @@ func (b *batch) add(in *entry, e kv.Event) {
 func (b *batch) addAfterOmissions(in *entry, i int) {
 	b.summarizeBefore(in)
 	e := in.events[i]
-	if e.IsOrdered() && e.Kind != kv.OrderEnd {
+	if e.IsOrdered() && e.Kind != store.OrderEnd {
 		b.Positions = append(b.Positions, in.position(i))
 		if e.Order == nil {
 			e.Order = in.order
@@ -136,8 +136,8 @@ func (b *batch) addAfterOmissions(in *entry, i int) {
 }
 
 // omit leaves an event out. Summaries cover only whole entries, so it reports the end of a round within an entry.
-func (b *batch) omit(in *entry, e *kv.Event) {
-	if e.Kind == kv.OrderEnd && e.Order != nil && e.Ends == 0 {
+func (b *batch) omit(in *entry, e *store.Event) {
+	if e.Kind == store.OrderEnd && e.Order != nil && e.Ends == 0 {
 		b.summarizeBefore(in)
 		b.Events = append(b.Events, omittedRound(e.Order.Round, e.Order.Partitions))
 	}

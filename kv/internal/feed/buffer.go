@@ -4,7 +4,7 @@ import (
 	"sort"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -37,14 +37,14 @@ type buffer struct {
 // An entry holds the events of one log entry. There is at least one.
 type entry struct {
 	stamp             raft.Stamp
-	events            []kv.Event
+	events            []store.Event
 	ordinals          []int // the original index of each event if the entry is thinned, and otherwise nil
 	bytes             int
 	notificationBytes int
 	added             time.Duration
-	offset            int64            // [buffer.published] before this entry
-	before            summary          // [buffer.summary] before this entry
-	order             *kv.MessageOrder // what a command outside a round waits for; only its first message carries that
+	offset            int64               // [buffer.published] before this entry
+	before            summary             // [buffer.summary] before this entry
+	order             *store.MessageOrder // what a command outside a round waits for; only its first message carries that
 }
 
 // search returns the index of the first event from a position on.
@@ -78,20 +78,20 @@ func (e entry) withoutNotifications() entry {
 	return rest
 }
 
-// A sizer adds up the sizes of consecutive events. The events of one entry share a [kv.MessageOrder], which it counts
+// A sizer adds up the sizes of consecutive events. The events of one entry share a [store.MessageOrder], which it counts
 // once.
 type sizer struct {
 	bytes             int
 	notificationBytes int
-	order             *kv.MessageOrder // of the last event that is not a notification
+	order             *store.MessageOrder // of the last event that is not a notification
 }
 
 // eventOverhead is the memory of an event without its name and payload.
 const eventOverhead = 96
 
-func eventBytes(e *kv.Event) int { return eventOverhead + len(e.Name) + len(e.Payload) }
+func eventBytes(e *store.Event) int { return eventOverhead + len(e.Name) + len(e.Payload) }
 
-func (s *sizer) add(e *kv.Event) {
+func (s *sizer) add(e *store.Event) {
 	bytes := eventBytes(e)
 	s.bytes += bytes
 	if e.Notification {
@@ -114,12 +114,12 @@ func (b *buffer) end() wire.Cursor {
 
 // add appends the events of an entry and returns their size. It ignores an entry that is not new: a replica that was
 // removed and added again may apply it a second time.
-func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (bytes int) {
+func (b *buffer) add(stamp raft.Stamp, events []store.Event, now time.Duration) (bytes int) {
 	if len(events) == 0 || stamp < b.end().Stamp {
 		return 0
 	}
 	var size sizer
-	var order *kv.MessageOrder
+	var order *store.MessageOrder
 	before, lastOrdered := b.summary, -1
 	for i := range events {
 		e := &events[i]
@@ -129,7 +129,7 @@ func (b *buffer) add(stamp raft.Stamp, events []kv.Event, now time.Duration) (by
 		}
 		switch {
 		case e.Order == nil:
-		case e.Kind == kv.OrderEnd:
+		case e.Kind == store.OrderEnd:
 			b.summary.addRound(stamp, e.Order)
 			size.bytes += roundMarkBytes * len(b.summary.rounds)
 		case len(e.Order.Partitions) == 0:
@@ -222,7 +222,7 @@ func takeFirst(entries *[]entry) entry {
 }
 
 // each calls f with the events from a position on, until f returns false. It also passes the position of each event.
-func (b *buffer) each(from wire.Cursor, f func(at wire.Cursor, e *kv.Event) bool) {
+func (b *buffer) each(from wire.Cursor, f func(at wire.Cursor, e *store.Event) bool) {
 	for _, entries := range [][]entry{b.thinned, b.complete} {
 		first := sort.Search(len(entries), func(i int) bool { return entries[i].stamp >= from.Stamp })
 		for _, e := range entries[first:] {

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -113,7 +113,7 @@ type follower struct {
 type heldResult struct {
 	stamp     raft.Stamp
 	result    []byte
-	events    *kv.Events
+	events    *store.Events
 	receivers []uint64 // the number of receivers of each message
 	deadline  time.Duration
 	audience  []*follower // the followers with exact selections that get a message
@@ -210,7 +210,7 @@ func (a *Actor) touch(f *feed) {
 }
 
 func (a *Actor) add(now time.Duration, m peer.Emitted) {
-	p, events := a.partition(wire.Partition(m.Group)), m.Events.(*kv.Events)
+	p, events := a.partition(wire.Partition(m.Group)), m.Events.(*store.Events)
 	var audience []*follower
 	if bytes := p.messages.add(m.Stamp, events.Messages, now); bytes > 0 {
 		a.bytes += bytes
@@ -391,8 +391,8 @@ func (p *partition) count(q wire.Follow) {
 		return
 	}
 	held, counts := p.held, q.Receivers
-	p.messages.each(q.Counted, func(at wire.Cursor, e *kv.Event) bool {
-		if e.Kind == kv.OrderEnd || (e.Notification && !countsNotifications) { // the follower reports no count for this event
+	p.messages.each(q.Counted, func(at wire.Cursor, e *store.Event) bool {
+		if e.Kind == store.OrderEnd || (e.Notification && !countsNotifications) { // the follower reports no count for this event
 			return len(counts) > 0
 		}
 		for len(held) > 0 && held[0].stamp < at.Stamp {
@@ -485,7 +485,7 @@ func (a *Actor) release(ctx actors.Context, p *partition) {
 		if (len(h.events.Messages) > 0 && p.messages.awaits(h, now)) || (len(h.events.Changes) > 0 && p.changes.awaits(h, now)) {
 			break
 		}
-		ctx.Send(p.peer(ctx), peer.Delivered{Stamp: h.stamp, Result: kv.WithReceivers(h.result, h.events.Messages, h.receivers)})
+		ctx.Send(p.peer(ctx), peer.Delivered{Stamp: h.stamp, Result: store.WithReceivers(h.result, h.events.Messages, h.receivers)})
 	}
 	p.held = slices.Delete(p.held, kept, next)
 }

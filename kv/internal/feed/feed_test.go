@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -57,9 +57,9 @@ func (l *leader) deliver(m actors.Message) {
 	l.actor.Flush(l)
 }
 
-func (l *leader) emit(events ...kv.Event) {
+func (l *leader) emit(events ...store.Event) {
 	l.stamp++
-	l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: l.stamp, Events: &kv.Events{Messages: events}})
+	l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: l.stamp, Events: &store.Events{Messages: events}})
 }
 
 // catchUp reads all batches. It describes what has arrived.
@@ -72,7 +72,7 @@ func (l *leader) catchUp() string {
 		for _, e := range m.Events {
 			if e.Notification {
 				notifications++
-			} else if e.Kind != kv.Omitted {
+			} else if e.Kind != store.Omitted {
 				messages = append(messages, string(e.Payload))
 			}
 		}
@@ -82,12 +82,12 @@ func (l *leader) catchUp() string {
 	return fmt.Sprintf("%v %d lost=%t gap=%t", messages, notifications, lost, gap)
 }
 
-func published(text string) kv.Event {
-	return kv.Event{Kind: kv.Published, Name: "chat", Payload: []byte(text)}
+func published(text string) store.Event {
+	return store.Event{Kind: store.Published, Name: "chat", Payload: []byte(text)}
 }
 
-func notifications(key string, n int) []kv.Event {
-	return slices.Repeat([]kv.Event{{Kind: kv.Published, Notification: true, Name: "__keyspace@0__:" + key}}, n)
+func notifications(key string, n int) []store.Event {
+	return slices.Repeat([]store.Event{{Kind: store.Published, Notification: true, Name: "__keyspace@0__:" + key}}, n)
 }
 
 func selecting(patterns ...string) wire.Selection {
@@ -100,7 +100,7 @@ func selecting(patterns ...string) wire.Selection {
 
 func TestBurstsOfNotifications(t *testing.T) {
 	oneEntry := func(l *leader) {
-		l.emit(slices.Concat(notifications("session", 100_000), []kv.Event{published("b")}, notifications("config", 1))...)
+		l.emit(slices.Concat(notifications("session", 100_000), []store.Event{published("b")}, notifications("config", 1))...)
 	}
 	manyEntries := func(l *leader) {
 		for i := range 100 {
@@ -145,7 +145,7 @@ func TestPositionsSurviveTheLossOfNotifications(t *testing.T) {
 	for ordinal, want := range map[int]string{0: "[a b]", 1000: "[a b]", 1001: "[b]", 2001: "[b]", 2002: "[]"} {
 		l := newLeader(selecting())
 		many := notifications("session", 1000)
-		l.emit(slices.Concat(many, []kv.Event{published("a")}, many, []kv.Event{published("b")}, many)...)
+		l.emit(slices.Concat(many, []store.Event{published("a")}, many, []store.Event{published("b")}, many)...)
 		l.batches, l.follow.ID, l.follow.Cursor = nil, 2, wire.Cursor{Stamp: 1, Ordinal: ordinal}
 		l.deliver(l.follow)
 		if got := l.catchUp(); got != want+" 0 lost=true gap=false" {
@@ -207,7 +207,7 @@ func TestReceiversAreCountedOnce(t *testing.T) {
 		"two batches for one result": {{direct, begin}, {relay, begin}, {relay, first}, {direct, first}, {direct, second}, {relay, second}},
 	} {
 		l := newLeader(selecting())
-		events := &kv.Events{Messages: []kv.Event{published("a"), published("b")}}
+		events := &store.Events{Messages: []store.Event{published("a"), published("b")}}
 		l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: 1, Events: events, Result: []byte("result")})
 		for _, r := range requests {
 			r.follow.ID, r.follow.Selection = 2, selecting()

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -32,12 +32,12 @@ type summary struct {
 // A roundMark names the last round that the feed's partition has shared with some partitions.
 type roundMark struct {
 	stamp      raft.Stamp
-	round      kv.StepID
+	round      store.StepID
 	partitions []int
 }
 
-// addRound records a [kv.OrderEnd].
-func (s *summary) addRound(stamp raft.Stamp, order *kv.MessageOrder) {
+// addRound records a [store.OrderEnd].
+func (s *summary) addRound(stamp raft.Stamp, order *store.MessageOrder) {
 	partitions := slices.Sorted(slices.Values(order.Partitions))
 	isSuperseded := func(partition int) bool {
 		_, found := slices.BinarySearch(partitions, partition)
@@ -55,8 +55,8 @@ func (s *summary) addRound(stamp raft.Stamp, order *kv.MessageOrder) {
 	s.rounds = append(rounds, roundMark{stamp, order.Round, partitions})
 }
 
-// appendTo appends the [kv.Omitted] events that stand for the entries from a stamp on.
-func (s *summary) appendTo(events []kv.Event, from raft.Stamp) []kv.Event {
+// appendTo appends the [store.Omitted] events that stand for the entries from a stamp on.
+func (s *summary) appendTo(events []store.Event, from raft.Stamp) []store.Event {
 	if s.ends < from {
 		return events
 	}
@@ -65,11 +65,11 @@ func (s *summary) appendTo(events []kv.Event, from raft.Stamp) []kv.Event {
 			events = append(events, omittedRound(mark.round, mark.partitions))
 		}
 	}
-	return append(events, kv.Event{Kind: kv.Omitted, Ends: uint64(s.ends)})
+	return append(events, store.Event{Kind: store.Omitted, Ends: uint64(s.ends)})
 }
 
-func omittedRound(round kv.StepID, partitions []int) kv.Event {
-	return kv.Event{Kind: kv.Omitted, Order: &kv.MessageOrder{Round: round, Partitions: partitions}}
+func omittedRound(round store.StepID, partitions []int) store.Event {
+	return store.Event{Kind: store.Omitted, Order: &store.MessageOrder{Round: round, Partitions: partitions}}
 }
 
 // droppedChannels remembers the channels of the events that a full buffer has dropped. A follower of other channels can
@@ -82,12 +82,12 @@ type droppedChannels struct {
 }
 
 type droppedChannel struct {
-	kind kv.EventKind
+	kind store.EventKind
 	name string
 }
 
 // add records a dropped event. Beyond maxBytes, it forgets the older half of the period that it covers.
-func (d *droppedChannels) add(stamp raft.Stamp, e *kv.Event, maxBytes int) {
+func (d *droppedChannels) add(stamp raft.Stamp, e *store.Event, maxBytes int) {
 	if stamp < d.from {
 		return
 	}
@@ -123,7 +123,7 @@ func (b *buffer) noteDropped(dropped *entry) {
 		switch e := &dropped.events[i]; {
 		case e.Notification:
 			b.droppedNotifications.add(dropped.stamp, e, maxBytes)
-		case e.Kind == kv.Published || e.Kind == kv.ShardPublished:
+		case e.Kind == store.Published || e.Kind == store.ShardPublished:
 			b.droppedMessages.add(dropped.stamp, e, maxBytes)
 		case movesKeys(e):
 			b.droppedMessages.forgetThrough(dropped.stamp)
@@ -163,7 +163,7 @@ func (f *feed) hasDropped(r *follower, d *droppedChannels) bool {
 	lastStep := f.index.steps + maxDroppedSteps
 	for channel, last := range d.last { // any order: one match decides, and always costs all steps
 		f.index.steps++
-		isSelected := last >= r.cursor.Stamp && f.selects(r, &kv.Event{Kind: channel.kind, Name: channel.name})
+		isSelected := last >= r.cursor.Stamp && f.selects(r, &store.Event{Kind: channel.kind, Name: channel.name})
 		if isSelected || (!isTrusted(r) && f.index.steps > lastStep) {
 			f.index.steps = lastStep
 			return true

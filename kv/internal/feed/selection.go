@@ -3,9 +3,9 @@ package feed
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 )
@@ -44,7 +44,7 @@ func (s *exactSelection) has(t *topic) bool {
 }
 
 // selects decides whether a follower gets an event. [feed.match] uses the same index for all followers at once.
-func (f *feed) selects(r *follower, e *kv.Event) bool {
+func (f *feed) selects(r *follower, e *store.Event) bool {
 	if r.exact == nil {
 		matches := func(pattern []byte) bool { return redis.Match(pattern, e.Name) }
 		if !e.Notification {
@@ -52,7 +52,7 @@ func (f *feed) selects(r *follower, e *kv.Event) bool {
 		}
 		return !notify.IsGapChannel(e.Name) && (r.selection.Version == 0 || slices.ContainsFunc(r.selection.Patterns, matches))
 	}
-	if e.Kind == kv.OrderEnd {
+	if e.Kind == store.OrderEnd {
 		return movesKeys(e)
 	}
 	selected := false
@@ -61,8 +61,8 @@ func (f *feed) selects(r *follower, e *kv.Event) bool {
 }
 
 // movesKeys reports whether an event marks a change of the layout, which concerns every follower.
-func movesKeys(e *kv.Event) bool {
-	return e.Kind == kv.OrderEnd && e.Order != nil && e.Order.Layout.Number != 0
+func movesKeys(e *store.Event) bool {
+	return e.Kind == store.OrderEnd && e.Order != nil && e.Order.Layout.Number != 0
 }
 
 // updateSelection applies the selection in a request, which may be late or repeated.
@@ -132,14 +132,14 @@ func (s *exactSelection) acknowledge(cursor wire.Cursor) {
 
 // match notes a new entry for the followers whose exact selections include a part of it. It returns the followers that
 // get a message.
-func (f *feed) match(stamp raft.Stamp, events []kv.Event) (audience []*follower) {
+func (f *feed) match(stamp raft.Stamp, events []store.Event) (audience []*follower) {
 	if len(f.followers) == 0 {
 		return nil
 	}
 	moved := false
 	for i := range events {
 		e := &events[i]
-		if e.Kind == kv.OrderEnd {
+		if e.Kind == store.OrderEnd {
 			moved = moved || movesKeys(e)
 			continue
 		}
@@ -160,7 +160,7 @@ func (f *feed) match(stamp raft.Stamp, events []kv.Event) (audience []*follower)
 	if moved {
 		for _, r := range f.followers {
 			if r.exact != nil && stamp >= r.cursor.Stamp {
-				r.exact.note(stamp, &kv.Event{Kind: kv.OrderEnd})
+				r.exact.note(stamp, &store.Event{Kind: store.OrderEnd})
 			}
 		}
 	}
@@ -176,7 +176,7 @@ func (s *exactSelection) lastDue(stamp raft.Stamp) *dueEntry {
 }
 
 // note records a selected event of the newest entry.
-func (s *exactSelection) note(stamp raft.Stamp, e *kv.Event) {
+func (s *exactSelection) note(stamp raft.Stamp, e *store.Event) {
 	if s.lastDue(stamp) == nil {
 		s.due = append(s.due, dueEntry{stamp: stamp})
 	}

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
@@ -30,9 +30,9 @@ func TestOnlySelectedEventsCountAsLost(t *testing.T) {
 		for _, id := range []uint64{1, 2} { // follower 2 is new, as after a failover
 			l := newLeader(exactly("chat", test.channel))
 			l.emit(published("a"))
-			l.emit(append(notifications("early", 1), kv.Event{Kind: kv.Published, Name: "early"})...)
+			l.emit(append(notifications("early", 1), store.Event{Kind: store.Published, Name: "early"})...)
 			for range 50 {
-				l.emit(kv.Event{Kind: kv.Published, Name: "busy", Payload: make([]byte, testLimit/10)})
+				l.emit(store.Event{Kind: store.Published, Name: "busy", Payload: make([]byte, testLimit/10)})
 			}
 			l.emit(published("b"))
 			l.batches, l.follow.ID, l.follow.Cursor = nil, id, wire.CursorAfter(1)
@@ -48,7 +48,7 @@ func TestForgottenChannelsCountAsLost(t *testing.T) {
 	l := newLeader(exactly())
 	l.emit(published("a"))
 	for i := range 2000 {
-		l.emit(kv.Event{Kind: kv.Published, Name: fmt.Sprint(i)})
+		l.emit(store.Event{Kind: store.Published, Name: fmt.Sprint(i)})
 	}
 	if bytes := l.actor.partition(0).messages.droppedMessages.bytes; bytes > testLimit/8 {
 		t.Errorf("the names of dropped channels take %d bytes", bytes)
@@ -63,7 +63,7 @@ func TestForgottenChannelsCountAsLost(t *testing.T) {
 func TestFrozenFollowerDoesNotPaceOtherChannels(t *testing.T) {
 	l := newLeader(exactly("chat"))
 	l.emit(published("a"))
-	l.emit(kv.Event{Kind: kv.Published, Name: "busy", Payload: make([]byte, 2*testLimit)})
+	l.emit(store.Event{Kind: store.Published, Name: "busy", Payload: make([]byte, 2*testLimit)})
 	if l.demand.Room == 0 {
 		t.Error("publishers have no room")
 	}
@@ -83,7 +83,7 @@ func BenchmarkPublishBesideQuietFollowers(b *testing.B) {
 			}
 			for b.Loop() {
 				l.stamp++
-				events := &kv.Events{Messages: []kv.Event{published("a")}}
+				events := &store.Events{Messages: []store.Event{published("a")}}
 				l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: l.stamp, Events: events, Result: []byte("result")})
 			}
 		})

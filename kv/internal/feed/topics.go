@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -115,9 +115,9 @@ func (s *exactSelection) sortedTopics() (topics []*topic) {
 
 // eachMatch calls visit for the topics that match a message. Unless among is nil, it considers only that selection, and
 // may visit its topics repeatedly and in any order.
-func (x *topicIndex) eachMatch(e *kv.Event, among *exactSelection, visit func(*topic)) {
+func (x *topicIndex) eachMatch(e *store.Event, among *exactSelection, visit func(*topic)) {
 	name := wire.Topic{Kind: wire.ChannelTopic, Name: e.Name}
-	if e.Kind == kv.ShardPublished {
+	if e.Kind == store.ShardPublished {
 		name.Kind = wire.ShardTopic
 	}
 	isGap := notify.IsGapChannel(e.Name)
@@ -128,7 +128,7 @@ func (x *topicIndex) eachMatch(e *kv.Event, among *exactSelection, visit func(*t
 	if t := x.topics[name]; t != nil && considers(t) {
 		visit(t)
 	}
-	if e.Kind == kv.ShardPublished || isGap || len(x.patterns) == 0 {
+	if e.Kind == store.ShardPublished || isGap || len(x.patterns) == 0 {
 		return
 	}
 	try := func(t *topic) {

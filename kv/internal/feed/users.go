@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -58,7 +58,7 @@ func (u *account) user() wire.UserID {
 }
 
 func (u *account) permits(t wire.Topic) bool {
-	if u != nil && t.Kind == wire.PatternTopic && len(t.Name) > kv.MaxPatternBytes { // as at a Redis port, since matching is costly
+	if u != nil && t.Kind == wire.PatternTopic && len(t.Name) > store.MaxPatternBytes { // as at a Redis port, since matching is costly
 		return false
 	}
 	return u == nil || u.channels.Allows(acl.SubscribeCommands[t.Kind], t.Name)

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/peer"
 )
@@ -34,10 +34,10 @@ func (l *leader) allow(channels string) {
 }
 
 // publish is like emit, but a publisher waits for the reply.
-func (l *leader) publish(events ...kv.Event) {
+func (l *leader) publish(events ...store.Event) {
 	l.stamp++
 	l.replies = nil
-	l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: l.stamp, Events: &kv.Events{Messages: events}, Result: []byte{0}})
+	l.deliver(peer.Emitted{Group: wire.Group(0), Stamp: l.stamp, Events: &store.Events{Messages: events}, Result: []byte{0}})
 }
 
 func (l *leader) pass(d time.Duration) {
@@ -77,7 +77,7 @@ func TestNewUserDoesNotInheritFollowers(t *testing.T) {
 
 func TestUserCountsOnlyItsOwnMessagesOnce(t *testing.T) {
 	l := newLeaderOfUser()
-	l.publish(kv.Event{Kind: kv.Published, Name: "private"}, published("a"))
+	l.publish(store.Event{Kind: store.Published, Name: "private"}, published("a"))
 	receivers := l.actor.partition(0).held[0].receivers
 	l.follow.Positions, l.follow.Receivers = []wire.Cursor{{Stamp: 1}, {Stamp: 1, Ordinal: 1}}, []uint64{5, math.MaxUint64}
 	latecomer := l.follow
@@ -124,7 +124,7 @@ func TestUserCannotKeepDelayingPublishers(t *testing.T) {
 		if len(l.batches) != messages {
 			t.Errorf("one connection has got %d batches", len(l.batches))
 		}
-		l.emit(kv.Event{Kind: kv.Published, Name: "chat", Payload: make([]byte, 2*testLimit)})
+		l.emit(store.Event{Kind: store.Published, Name: "chat", Payload: make([]byte, 2*testLimit)})
 		if l.demand.Room == 0 {
 			t.Error("publishers have no room")
 		}
@@ -178,7 +178,7 @@ func TestUnacknowledgedEntriesOfUserAreLimited(t *testing.T) {
 func TestRepeatedBatchesOfUserAreLimited(t *testing.T) {
 	for _, newIDs := range []uint64{0, 1} {
 		l := newLeaderOfUser()
-		l.emit(kv.Event{Kind: kv.Published, Name: "chat", Payload: make([]byte, testLimit/2)})
+		l.emit(store.Event{Kind: store.Published, Name: "chat", Payload: make([]byte, testLimit/2)})
 		for range 1000 {
 			l.batches, l.follow.ID, l.follow.Renew = nil, l.follow.ID+newIDs, true
 			l.deliver(l.follow)
@@ -192,7 +192,7 @@ func TestRepeatedBatchesOfUserAreLimited(t *testing.T) {
 
 func TestLaggingUserDisplacesNoNewerEvents(t *testing.T) {
 	l, other := newLeaderOfUser(), wire.FeedID{Partition: 1}
-	long := kv.Event{Kind: kv.Published, Name: "chat", Payload: make([]byte, testLimit/10)}
+	long := store.Event{Kind: store.Published, Name: "chat", Payload: make([]byte, testLimit/10)}
 	l.deliver(Leads{Partition: 1, Leading: true})
 	l.deliver(wire.Follow{User: bob, Feed: other, Selection: exactly("chat")})
 	for range 12 {
@@ -201,7 +201,7 @@ func TestLaggingUserDisplacesNoNewerEvents(t *testing.T) {
 	l.pass(time.Second)
 	for range 25 {
 		l.stamp++
-		l.deliver(peer.Emitted{Group: wire.Group(1), Stamp: l.stamp, Events: &kv.Events{Messages: []kv.Event{long}}})
+		l.deliver(peer.Emitted{Group: wire.Group(1), Stamp: l.stamp, Events: &store.Events{Messages: []store.Event{long}}})
 	}
 	if floor := l.actor.partition(1).messages.floor; floor.Stamp != 0 {
 		t.Errorf("the other feed has dropped its events before %v", floor)
@@ -221,9 +221,9 @@ func TestUserHasOneRelayForEachFeed(t *testing.T) {
 func TestLongPatternOfUserIsDenied(t *testing.T) {
 	l := newLeaderOfUser()
 	l.allow("&*")
-	for _, length := range []int{kv.MaxPatternBytes, kv.MaxPatternBytes + 1} {
+	for _, length := range []int{store.MaxPatternBytes, store.MaxPatternBytes + 1} {
 		got := l.actor.accounts[ann].permits(wire.Topic{Kind: wire.PatternTopic, Name: strings.Repeat("*", length)})
-		if got != (length == kv.MaxPatternBytes) {
+		if got != (length == store.MaxPatternBytes) {
 			t.Errorf("a pattern of %d bytes is permitted: %t", length, got)
 		}
 	}

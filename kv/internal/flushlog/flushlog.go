@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // The messages of the lines. README.md lists them.
@@ -14,7 +14,7 @@ const (
 	unknown = "a client may have flushed keys: the outcome is unknown"
 )
 
-const allDatabases = 1<<kv.Databases - 1
+const allDatabases = 1<<store.Databases - 1
 
 // A Sender logs the flushes of one request. Who holds the attributes that identify its client.
 type Sender struct {
@@ -24,11 +24,11 @@ type Sender struct {
 
 // Applied logs the flushes that the results of a request show, and reports whether there are any. The operations are
 // not needed for scripts, and may be nil.
-func (s Sender) Applied(ops []kv.Op, results []kv.Result) (logged bool) {
+func (s Sender) Applied(ops []store.Op, results []store.Result) (logged bool) {
 	for i := range results {
 		switch result := &results[i]; {
-		case result.Code != kv.OK:
-		case i < len(ops) && ops[i].Kind == kv.Clear:
+		case result.Code != store.OK:
+		case i < len(ops) && ops[i].Kind == store.Clear:
 			s.write(applied, databasesOf(&ops[i]))
 			logged = true
 		case result.Flushed != 0:
@@ -40,9 +40,9 @@ func (s Sender) Applied(ops []kv.Op, results []kv.Result) (logged bool) {
 }
 
 // Unknown logs the flushes among operations that may or may not take effect.
-func (s Sender) Unknown(ops []kv.Op) {
+func (s Sender) Unknown(ops []store.Op) {
 	for i := range ops {
-		if ops[i].Kind == kv.Clear {
+		if ops[i].Kind == store.Clear {
 			s.write(unknown, databasesOf(&ops[i]))
 		} else {
 			s.Suspect(&ops[i])
@@ -50,20 +50,20 @@ func (s Sender) Unknown(ops []kv.Op) {
 	}
 }
 
-// Suspect logs a script that may have run, if its text names a flush. It is for runs without a [kv.Result.Flushed].
-func (s Sender) Suspect(op *kv.Op) {
+// Suspect logs a script that may have run, if its text names a flush. It is for runs without a [store.Result.Flushed].
+func (s Sender) Suspect(op *store.Op) {
 	if NamesFlush(op) {
 		s.Log.Warn(unknown, slices.Concat([]any{"command", "EVAL", "db", op.DB, "sha1", op.Script.Hash()}, s.Who)...)
 	}
 }
 
 // NamesFlush reports whether an operation is a flush, or a script that may write and whose text names a flush.
-func NamesFlush(op *kv.Op) bool {
-	return op.Kind == kv.Clear || (op.Kind == kv.Eval && op.Script != nil && op.Script.NamesFlush())
+func NamesFlush(op *store.Op) bool {
+	return op.Kind == store.Clear || (op.Kind == store.Eval && op.Script != nil && op.Script.NamesFlush())
 }
 
 // ScriptFlushed reports whether one of the results belongs to a script that has flushed a database.
-func ScriptFlushed(results []kv.Result) bool {
+func ScriptFlushed(results []store.Result) bool {
 	for i := range results {
 		if results[i].Flushed != 0 {
 			return true
@@ -72,7 +72,7 @@ func ScriptFlushed(results []kv.Result) bool {
 	return false
 }
 
-func databasesOf(flush *kv.Op) uint16 {
+func databasesOf(flush *store.Op) uint16 {
 	if flush.OnlyDB {
 		return 1 << flush.DB
 	}

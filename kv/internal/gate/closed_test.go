@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -47,17 +47,17 @@ func TestEveryMessageIsClassified(t *testing.T) {
 }
 
 // validOps returns a valid operation of each kind that users may send, and a plain operation of each other kind.
-func validOps() (ops []kv.Op) {
+func validOps() (ops []store.Op) {
 	for n := 1; n < 1<<8; n++ {
-		o := kv.Op{Kind: kv.Kind(n)}
+		o := store.Op{Kind: store.Kind(n)}
 		switch o.Kind {
-		case kv.PutExpiring:
+		case store.PutExpiring:
 			o.ExpiresAt = 5
-			ops = append(ops, kv.Op{Kind: o.Kind, TTL: 5})
-		case kv.Do:
-			o = kv.DoOp([][]byte{[]byte("lpop"), []byte("k")})
-		case kv.Eval, kv.EvalReadOnly:
-			o = kv.NewScript([]byte("return 1")).Op(nil, 0, o.Kind == kv.EvalReadOnly)
+			ops = append(ops, store.Op{Kind: o.Kind, TTL: 5})
+		case store.Do:
+			o = store.DoOp([][]byte{[]byte("lpop"), []byte("k")})
+		case store.Eval, store.EvalReadOnly:
+			o = store.NewScript([]byte("return 1")).Op(nil, 0, o.Kind == store.EvalReadOnly)
 		}
 		if o.Kind.String() != strconv.Itoa(n) {
 			ops = append(ops, o)
@@ -77,14 +77,14 @@ func TestEveryKindIsClassified(t *testing.T) {
 	}
 	b := newBench(t, "+@all ~* &*")
 	for _, o := range validOps() {
-		_, denied := kv.Command{Ops: []kv.Op{o}}.Restricted(b.conn.account.user.rules)
+		_, denied := store.Command{Ops: []store.Op{o}}.Restricted(b.conn.account.user.rules)
 		kinds.check(t, o.Kind.String(), denied == nil)
 	}
 }
 
 func TestPermissionForScriptsCallsNoFunction(t *testing.T) {
 	b := newBench(t, "+eval ~* &*")
-	if _, denied := (kv.Command{Ops: []kv.Op{kv.FunctionOp([]byte("f"), nil, 0, false)}}).Restricted(b.conn.account.user.rules); denied == nil {
+	if _, denied := (store.Command{Ops: []store.Op{store.FunctionOp([]byte("f"), nil, 0, false)}}).Restricted(b.conn.account.user.rules); denied == nil {
 		t.Error("the call was permitted")
 	}
 }
@@ -138,8 +138,8 @@ func TestEveryFieldIsClassified(t *testing.T) {
 		passed, _ := b.passed.(message.Request)
 		return passed
 	}
-	passCommand := func(c kv.Command) kv.Command {
-		passed, _ := kv.DecodeCommand(passRequest(message.Request{Read: c.Session.ID == 0, Body: c.AppendTo(nil)}).Body)
+	passCommand := func(c store.Command) store.Command {
+		passed, _ := store.DecodeCommand(passRequest(message.Request{Read: c.Session.ID == 0, Body: c.AppendTo(nil)}).Body)
 		return passed
 	}
 
@@ -147,7 +147,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 		open:   "ID Read Seen Body Relay Wait PieceBytes ReplyBytes Download Offset Reached Close ByUser",
 		closed: "Client AtFollower LogFrom SnapshotFrom Archived Target", // Target is open only on a detour
 	}, []message.Request{
-		requestFor(put("k")), requestFor(kv.Op{Kind: kv.Get}), {Read: true}, {Download: 1}, {Wait: &message.Wait{Step: message.Leave}},
+		requestFor(put("k")), requestFor(store.Op{Kind: store.Get}), {Read: true}, {Download: 1}, {Wait: &message.Wait{Step: message.Leave}},
 	}, passRequest)
 
 	checkFields(t, classification{open: "Step Waiter Keys Type Conditions Place Rank Waiters"}, []message.Wait{
@@ -159,21 +159,21 @@ func TestEveryFieldIsClassified(t *testing.T) {
 		return message.Wait{}
 	})
 
-	session := kv.Session{ID: 1, Serial: 2}
-	checkFields(t, classification{open: "Born Serial Acked", closed: "ID"}, []kv.Session{session},
-		func(s kv.Session) kv.Session { return passCommand(kv.Command{Session: s}).Session })
+	session := store.Session{ID: 1, Serial: 2}
+	checkFields(t, classification{open: "Born Serial Acked", closed: "ID"}, []store.Session{session},
+		func(s store.Session) store.Session { return passCommand(store.Command{Session: s}).Session })
 
-	checkFields(t, classification{open: "Ops Parts Large Scripts After Assumes", closed: "Session MasterEpoch Quota"}, []kv.Command{
-		{Session: session, Ops: []kv.Op{put("k")}}, {Session: session, Ops: []kv.Op{kv.NewScript(nil).Op(nil, 0, false)}},
+	checkFields(t, classification{open: "Ops Parts Large Scripts After Assumes", closed: "Session MasterEpoch Quota"}, []store.Command{
+		{Session: session, Ops: []store.Op{put("k")}}, {Session: session, Ops: []store.Op{store.NewScript(nil).Op(nil, 0, false)}},
 	}, passCommand)
 
 	checkFields(t, classification{
 		open: `Kind If DB OnlyDB ReturnOld Long KeepTTL WithValues RESP3 Key Value Args Delta Offset Until TTL ExpiresAt Expected
 			Version Since Limit End Match Type Cursor`,
 		closed: "OtherDB Grows ListReads ListCalls Redeliver Forced Refusal Script Rules Writer",
-	}, validOps(), func(o kv.Op) kv.Op {
-		c, _ := kv.Command{Ops: []kv.Op{o}}.Restricted(b.conn.account.user.rules)
-		return append(c.Ops, kv.Op{})[0]
+	}, validOps(), func(o store.Op) store.Op {
+		c, _ := store.Command{Ops: []store.Op{o}}.Restricted(b.conn.account.user.rules)
+		return append(c.Ops, store.Op{})[0]
 	})
 }
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -24,9 +24,9 @@ type Conn struct {
 	user *user
 	view *view
 	// after holds the positions that the command of that message names.
-	after []kv.MessagePosition
+	after []store.MessagePosition
 	// ops holds the operations of that command. The next command reuses their memory.
-	ops []kv.Op
+	ops []store.Op
 	// waitsAs holds, by the name of a replica, the user's version under which the waiters there were checked.
 	waitsAs        map[string]*user
 	reportedTopics map[reportedTopic]bool

@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -22,7 +22,7 @@ const (
 
 // fenceQuery is the read with which a subscriber finds a leader. Without further operations, a Try leaves a round's trial alone,
 // and returns only the time, the round's number and the layout.
-var fenceQuery = kv.Command{Ops: []kv.Op{kv.StepHeader{}.Op(kv.Try)}}.AppendTo(nil)
+var fenceQuery = store.Command{Ops: []store.Op{store.StepHeader{}.Op(store.Try)}}.AppendTo(nil)
 
 // deliverFollow passes on the permitted part of a request for messages.
 func (c *Conn) deliverFollow(from, to actors.Ref, q *wire.Follow) {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/feed"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -40,8 +40,8 @@ func (b *feedBench) toFeed(m actors.Message) {
 	b.feed.Flush(b)
 }
 
-func (b *feedBench) emit(partition int, stamp raft.Stamp, events ...kv.Event) {
-	b.toFeed(peer.Emitted{Group: wire.Group(partition), Stamp: stamp, Events: &kv.Events{Messages: events}, Result: []byte{0}})
+func (b *feedBench) emit(partition int, stamp raft.Stamp, events ...store.Event) {
+	b.toFeed(peer.Emitted{Group: wire.Group(partition), Stamp: stamp, Events: &store.Events{Messages: events}, Result: []byte{0}})
 }
 
 // toGate passes a message to the gate's actor, and then the answers to its questions.
@@ -75,10 +75,10 @@ func checkFollow(t *testing.T, q wire.Follow) {
 	for stamp := raft.Stamp(1); stamp < 6; stamp += 2 {
 		b.sent = nil
 		b.emit(0, stamp,
-			kv.Event{Kind: kv.Published, Name: "bank:1", Payload: privateValue},
-			kv.Event{Kind: kv.ShardPublished, Name: "bank:1", Payload: privateValue},
-			kv.Event{Kind: kv.Published, Notification: true, Name: "__keyevent@0__:set", Payload: privateValue})
-		b.emit(0, stamp+1, kv.Event{Kind: kv.Published, Name: "shop:1"})
+			store.Event{Kind: store.Published, Name: "bank:1", Payload: privateValue},
+			store.Event{Kind: store.ShardPublished, Name: "bank:1", Payload: privateValue},
+			store.Event{Kind: store.Published, Notification: true, Name: "__keyevent@0__:set", Payload: privateValue})
+		b.emit(0, stamp+1, store.Event{Kind: store.Published, Name: "shop:1"})
 		if b.send(wire.FeedName, q) {
 			b.toFeed(b.passed)
 		}
@@ -92,7 +92,7 @@ func checkFollow(t *testing.T, q wire.Follow) {
 					t.Error("the user follows the feed of changes")
 				}
 			case wire.FeedBatch:
-				if slices.ContainsFunc(m.Events, func(e kv.Event) bool { return bytes.Equal(e.Payload, privateValue) }) {
+				if slices.ContainsFunc(m.Events, func(e store.Event) bool { return bytes.Equal(e.Payload, privateValue) }) {
 					t.Error("the user has received a private message")
 				}
 			}
@@ -116,23 +116,23 @@ func TestOnlyFeedsOfMembersAreReachable(t *testing.T) {
 }
 
 func TestOnlyBareTryPasses(t *testing.T) {
-	b, try := newBench(t, "+@all ~* &*"), kv.StepHeader{}.Op(kv.Try)
+	b, try := newBench(t, "+@all ~* &*"), store.StepHeader{}.Op(store.Try)
 	if !b.send(replica, requestFor(try)) {
 		t.Error("a subscriber cannot search for a leader")
 	}
-	if b.send(replica, requestFor(try, kv.Op{Kind: kv.Get})) || b.send(wire.CoordinatorName, requestFor(try)) {
+	if b.send(replica, requestFor(try, store.Op{Kind: store.Get})) || b.send(wire.CoordinatorName, requestFor(try)) {
 		t.Errorf("%v has passed", b.passed)
 	}
 }
 
 func requestAfter(partition int, stamp uint64) message.Request {
-	c, _ := kv.DecodeCommand(requestFor(kv.DoOp(bytes.Fields([]byte("publish shop:1 x")))).Body)
-	c.After = []kv.MessagePosition{{Partition: partition, Stamp: stamp}}
+	c, _ := store.DecodeCommand(requestFor(store.DoOp(bytes.Fields([]byte("publish shop:1 x")))).Body)
+	c.After = []store.MessagePosition{{Partition: partition, Stamp: stamp}}
 	return message.Request{Body: c.AppendTo(nil)}
 }
 
 func TestWritePassesOnlyAfterExistingMessages(t *testing.T) {
-	ordered, notification := kv.Event{Kind: kv.Published}, kv.Event{Kind: kv.Published, Notification: true}
+	ordered, notification := store.Event{Kind: store.Published}, store.Event{Kind: store.Published, Notification: true}
 	for _, test := range []struct {
 		name   string
 		happen func(*feedBench)
@@ -140,7 +140,7 @@ func TestWritePassesOnlyAfterExistingMessages(t *testing.T) {
 	}{
 		{"nothing", func(*feedBench) {}, false},
 		{"that message", func(b *feedBench) { b.emit(1, 20, ordered) }, true},
-		{"the end of a round", func(b *feedBench) { b.emit(1, 21, kv.Event{Kind: kv.OrderEnd}) }, true},
+		{"the end of a round", func(b *feedBench) { b.emit(1, 21, store.Event{Kind: store.OrderEnd}) }, true},
 		{"an earlier message", func(b *feedBench) { b.emit(1, 19, ordered) }, false},
 		{"a message elsewhere", func(b *feedBench) { b.emit(0, 20, ordered) }, false},
 		{"a notification", func(b *feedBench) { b.emit(1, 20, notification) }, false},

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -14,7 +14,7 @@ import (
 // A storeBench passes a user's requests to a store that holds a private value.
 type storeBench struct {
 	*bench
-	store *kv.Store
+	store *store.Store
 	stamp uint64
 }
 
@@ -24,9 +24,9 @@ var (
 )
 
 func newStoreBench(t testing.TB) *storeBench {
-	b := &storeBench{bench: newBench(t, shopRules), store: kv.New(), stamp: uint64(startTime)}
-	b.apply(kv.RaiseCommand(kv.Level))
-	b.apply(requestFor(kv.Op{Kind: kv.Put, Key: privateKey, Value: privateValue}, kv.Op{Kind: kv.Get, Key: privateKey}).Body)
+	b := &storeBench{bench: newBench(t, shopRules), store: store.New(), stamp: uint64(startTime)}
+	b.apply(store.RaiseCommand(store.Level))
+	b.apply(requestFor(store.Op{Kind: store.Put, Key: privateKey, Value: privateValue}, store.Op{Kind: store.Get, Key: privateKey}).Body)
 	return b
 }
 
@@ -48,9 +48,9 @@ func (b *storeBench) run(q message.Request) []byte {
 }
 
 func (b *storeBench) upload(session uint64, command []byte) (reply []byte) {
-	for i, o := range []kv.Op{kv.PieceOp(command, 0), {Kind: kv.Join}} {
-		s := kv.Session{ID: session, Born: uint64(startTime), Serial: uint64(i + 1), Acked: uint64(i)}
-		reply = b.run(message.Request{Body: kv.Command{Large: true, Session: s, Ops: []kv.Op{o}}.AppendTo(nil)})
+	for i, o := range []store.Op{store.PieceOp(command, 0), {Kind: store.Join}} {
+		s := store.Session{ID: session, Born: uint64(startTime), Serial: uint64(i + 1), Acked: uint64(i)}
+		reply = b.run(message.Request{Body: store.Command{Large: true, Session: s, Ops: []store.Op{o}}.AppendTo(nil)})
 	}
 	return reply
 }
@@ -58,15 +58,15 @@ func (b *storeBench) upload(session uint64, command []byte) (reply []byte) {
 func TestStoreChecksUploads(t *testing.T) {
 	for _, c := range []struct {
 		session uint64
-		op      kv.Op
-		want    kv.Verdict
+		op      store.Op
+		want    store.Verdict
 	}{
-		{2 | kv.GrowingUpload, put("shop:1"), kv.Applied},
-		{2, put("shop:1"), kv.Invalid}, // a full node would have accepted its pieces
-		{2 | kv.GrowingUpload, put("bank:1"), kv.Denied},
-		{2, kv.Op{Kind: kv.FlushScripts}, kv.Denied},
+		{2 | store.GrowingUpload, put("shop:1"), store.Applied},
+		{2, put("shop:1"), store.Invalid}, // a full node would have accepted its pieces
+		{2 | store.GrowingUpload, put("bank:1"), store.Denied},
+		{2, store.Op{Kind: store.FlushScripts}, store.Denied},
 	} {
-		reply, err := kv.DecodeReply(newStoreBench(t).upload(c.session, requestFor(c.op).Body))
+		reply, err := store.DecodeReply(newStoreBench(t).upload(c.session, requestFor(c.op).Body))
 		if err != nil || reply.Verdict != c.want {
 			t.Errorf("%v in session %d: %v, %v; want %v", c.op, c.session, reply.Verdict, err, c.want)
 		}
@@ -86,12 +86,12 @@ func FuzzGate(f *testing.F) {
 		o.Key = []byte("shop:1")
 		add(requestFor(o))
 	}
-	script := kv.NewScript([]byte("return redis.call('getdel', ARGV[1])")).Op([][]byte{privateKey}, 0, false)
+	script := store.NewScript([]byte("return redis.call('getdel', ARGV[1])")).Op([][]byte{privateKey}, 0, false)
 	script.Rules = "+@all\n~*"
-	command, _ := kv.DecodeCommand(requestFor(script).Body)
-	command.Scripts = kv.ScriptTexts([]kv.Op{script}, true)
+	command, _ := store.DecodeCommand(requestFor(script).Body)
+	command.Scripts = store.ScriptTexts([]store.Op{script}, true)
 	add(message.Request{Body: command.AppendTo(nil)})
-	add(requestFor(kv.DoOp(bytes.Fields([]byte("rename bank:1 shop:1")))))
+	add(requestFor(store.DoOp(bytes.Fields([]byte("rename bank:1 shop:1")))))
 	add(message.Request{Seen: raft.MaxStamp, Body: requestFor(put("shop:1")).Body})
 	add(message.Request{Wait: &message.Wait{Step: message.Try, Keys: []string{"shop:1"}, Type: 1}, Body: requestFor(put("bank:1")).Body})
 
@@ -109,12 +109,12 @@ func FuzzGate(f *testing.F) {
 		if err != nil || !isRequest || bytes.Contains(encoded, privateValue) {
 			return
 		}
-		read := requestFor(kv.Op{Kind: kv.Get, Key: privateKey}).Body
+		read := requestFor(store.Op{Kind: store.Get, Key: privateKey}).Body
 		before, replies := b.store.Read(read), b.run(q)
 		if passed, _ := b.passed.(message.Request); max(passed.Seen, passed.Reached, passed.Close) > startTime+raft.Stamp(clockSlack) {
 			t.Errorf("a stamp in the future has passed: %v", passed)
 		}
-		if bytes.Contains(replies, privateValue) || bytes.Contains(b.upload(2|kv.GrowingUpload, q.Body), privateValue) {
+		if bytes.Contains(replies, privateValue) || bytes.Contains(b.upload(2|store.GrowingUpload, q.Body), privateValue) {
 			t.Error("the user has read the private value")
 		}
 		if !bytes.Contains(before, privateValue) || !bytes.Equal(before, b.store.Read(read)) {

@@ -1,6 +1,6 @@
 // Package gate is the boundary between a node and the Go clients that have logged in as users. The actors of a node trust every
 // message, so a user's message reaches them only after the gate has rebuilt it from permitted fields. Whatever the gate does not
-// name is dropped. [kv.Command.Restricted] does the same for the command in a request.
+// name is dropped. [store.Command.Restricted] does the same for the command in a request.
 //
 // The gate has no clock, goroutine or socket of its own, so it also runs in the simulator.
 package gate

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -55,7 +55,7 @@ func newBench(t testing.TB, rules string) *bench {
 			}
 		},
 	})
-	b.SetMap(ring.Map{Level: kv.Level, Members: []ring.Member{{ID: 1}}, Owners: [][]ring.NodeID{{1}, {1}}}, 1<<20)
+	b.SetMap(ring.Map{Level: store.Level, Members: []ring.Member{{ID: 1}}, Owners: [][]ring.NodeID{{1}, {1}}}, 1<<20)
 	b.SetTime(startTime)
 	b.setRules(rules)
 	var err error
@@ -77,20 +77,22 @@ func (b *bench) send(to string, m actors.Message) bool {
 	return b.passed != nil
 }
 
-func (b *bench) passedCommand() kv.Command {
-	c, _ := kv.DecodeCommand(b.passed.(message.Request).Body)
+func (b *bench) passedCommand() store.Command {
+	c, _ := store.DecodeCommand(b.passed.(message.Request).Body)
 	return c
 }
 
-func requestFor(ops ...kv.Op) message.Request {
-	c := kv.Command{Ops: ops}
+func requestFor(ops ...store.Op) message.Request {
+	c := store.Command{Ops: ops}
 	if c.IsWrite() {
-		c.Session = kv.Session{ID: 1, Born: uint64(startTime), Serial: 1}
+		c.Session = store.Session{ID: 1, Born: uint64(startTime), Serial: 1}
 	}
 	return message.Request{Read: !c.IsWrite(), Body: c.AppendTo(nil)}
 }
 
-func put(key string) kv.Op { return kv.Op{Kind: kv.Put, Key: []byte(key), Value: []byte("new")} }
+func put(key string) store.Op {
+	return store.Op{Kind: store.Put, Key: []byte(key), Value: []byte("new")}
+}
 
 func TestLogin(t *testing.T) {
 	b := newBench(t, shopRules)
@@ -104,7 +106,7 @@ func TestLogin(t *testing.T) {
 	if _, err := b.Login("default", []byte("from the file"), "client"); err != nil {
 		t.Error(err)
 	}
-	b.SetMap(ring.Map{Level: kv.FidelityLevel - 1}, 0)
+	b.SetMap(ring.Map{Level: store.FidelityLevel - 1}, 0)
 	if _, err := b.Login("shop", []byte("secret"), "client"); !errors.Is(err, ErrNotReady) {
 		t.Errorf("below the feature level: %v", err)
 	}
@@ -140,28 +142,28 @@ func TestOnlyPartitionsAreReachable(t *testing.T) {
 
 func TestOperationNeedsTheCommandThatCouldDoTheSame(t *testing.T) {
 	key := []byte("k")
-	values := func(from, to, match string) kv.Op {
-		return kv.Op{Kind: kv.Scan, WithValues: true, Key: []byte(from), End: []byte(to), Match: []byte(match)}
+	values := func(from, to, match string) store.Op {
+		return store.Op{Kind: store.Scan, WithValues: true, Key: []byte(from), End: []byte(to), Match: []byte(match)}
 	}
 	for _, c := range []struct {
 		rules string
-		op    kv.Op
+		op    store.Op
 		want  string
 	}{
 		{"+mset ~k", put("k").As("mset"), ""},
 		{"+mset ~k", put("k"), "command set"},
 		{"+setnx ~k", put("k").As("setnx"), "command put"},
 		{"+get +lpush ~k", put("k").As("get"), "command put"},
-		{"+incr ~k", kv.Op{Kind: kv.Add, Key: key, Delta: 5}.As("incr"), "command add"},
-		{"+@all %W~k", kv.Op{Kind: kv.Put, Key: key, If: kv.IfValue}, "key k"},
-		{"+@all %W~k", kv.Op{Kind: kv.Append, Key: key, ReturnOld: true}, "key k"},
-		{"+del ~k", kv.Op{Kind: kv.Delete, Key: key, ReturnOld: true}, "command get"},
-		{"+flushdb", kv.Op{Kind: kv.Clear}.As("flushdb"), "command clear"},
-		{"+get ~k", kv.Op{Kind: kv.Get, Key: key, DB: 1}, "command select"},
-		{"+get +select|1 ~k", kv.Op{Kind: kv.Get, Key: key, DB: 1}, ""},
-		{"~*", kv.Op{Kind: kv.Require, Key: key}, ""},
-		{"+@all ~a", kv.Op{Kind: kv.Require, Key: key}, "key k"},
-		{"+@read ~k", kv.PieceOp(key, 0), "command write"},
+		{"+incr ~k", store.Op{Kind: store.Add, Key: key, Delta: 5}.As("incr"), "command add"},
+		{"+@all %W~k", store.Op{Kind: store.Put, Key: key, If: store.IfValue}, "key k"},
+		{"+@all %W~k", store.Op{Kind: store.Append, Key: key, ReturnOld: true}, "key k"},
+		{"+del ~k", store.Op{Kind: store.Delete, Key: key, ReturnOld: true}, "command get"},
+		{"+flushdb", store.Op{Kind: store.Clear}.As("flushdb"), "command clear"},
+		{"+get ~k", store.Op{Kind: store.Get, Key: key, DB: 1}, "command select"},
+		{"+get +select|1 ~k", store.Op{Kind: store.Get, Key: key, DB: 1}, ""},
+		{"~*", store.Op{Kind: store.Require, Key: key}, ""},
+		{"+@all ~a", store.Op{Kind: store.Require, Key: key}, "key k"},
+		{"+@read ~k", store.PieceOp(key, 0), "command write"},
 		{"+@read ~a:*", values("a:", "a;", ""), ""},
 		{"+@read ~a:*", values("", "", "a:1*"), ""},
 		{"+@read ~a:*", values("a:", "a;1", ""), "key a*"},
@@ -212,25 +214,25 @@ func TestUsersHaveSeparateSessions(t *testing.T) {
 func TestUserCannotFillTheSessionsOfAStore(t *testing.T) {
 	b := newBench(t, shopRules)
 	use := func(id uint64) bool {
-		return b.send(replica, message.Request{Body: kv.Command{Session: kv.Session{ID: id, Serial: 1}}.AppendTo(nil)})
+		return b.send(replica, message.Request{Body: store.Command{Session: store.Session{ID: id, Serial: 1}}.AppendTo(nil)})
 	}
 	next := uint64(1)
 	for ; use(next); next++ {
-		if next > kv.MaxSessions/2 {
+		if next > store.MaxSessions/2 {
 			t.Fatalf("the user has %d sessions", next)
 		}
 	}
 	if !use(1) {
 		t.Error("an existing session was refused")
 	}
-	b.now += time.Duration(kv.SessionTTL) + time.Second
+	b.now += time.Duration(store.SessionTTL) + time.Second
 	if !use(next) {
 		t.Error("expired sessions still count")
 	}
 }
 
 func TestUserCannotAdvanceTheClock(t *testing.T) {
-	write, read := requestFor(put("shop:1")), requestFor(kv.Op{Kind: kv.Size})
+	write, read := requestFor(put("shop:1")), requestFor(store.Op{Kind: store.Size})
 	for i, with := range []func(raft.Stamp) message.Request{
 		func(s raft.Stamp) message.Request { return message.Request{Body: write.Body, Seen: s} },
 		func(s raft.Stamp) message.Request { return message.Request{Read: true, Body: read.Body, Seen: s} },

@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
-// Subscribers hold a message back until they have the messages that its [kv.Command.After] names. A position without a message
+// Subscribers hold a message back until they have the messages that its [store.Command.After] names. A position without a message
 // would stop them all, and two positions could wait for each other. So a user's write passes only once each of those partitions is
 // known to have published at or after the position. Otherwise the gate holds the write, and asks the partition's replicas.
 
@@ -28,7 +28,7 @@ const (
 type heldWrite struct {
 	from, to actors.Ref
 	request  message.Request
-	after    []kv.MessagePosition
+	after    []store.MessagePosition
 	account  *account
 	deadline time.Duration
 }
@@ -47,13 +47,13 @@ type heldWrites struct {
 type probeTick struct{}
 
 // unverified removes the positions that are known to have a message.
-func (g *Gate) unverified(positions []kv.MessagePosition) []kv.MessagePosition {
+func (g *Gate) unverified(positions []store.MessagePosition) []store.MessagePosition {
 	if len(positions) == 0 {
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.DeleteFunc(positions, func(at kv.MessagePosition) bool { return raft.Stamp(at.Stamp) <= g.published[at.Partition] })
+	return slices.DeleteFunc(positions, func(at store.MessagePosition) bool { return raft.Stamp(at.Stamp) <= g.published[at.Partition] })
 }
 
 // hold passes a write to the gate's actor, unless its user has too many there.
@@ -114,7 +114,7 @@ func (g *Gate) advance(ctx actors.Context, w *heldWrite) (done bool) {
 	return true
 }
 
-func (g *Gate) probe(ctx actors.Context, positions []kv.MessagePosition) {
+func (g *Gate) probe(ctx actors.Context, positions []store.MessagePosition) {
 	g.mu.Lock()
 	view := g.view
 	g.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/detour"
 	"github.com/understudy-kv/understudy/kv/internal/waitable"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -19,7 +19,7 @@ import (
 const (
 	// maxPieceBytes limits [message.Request.PieceBytes] to what a client asks for by default.
 	maxPieceBytes = 2 << 20
-	// maxPositions limits [kv.Command.After] to what a router sends. Subscribers check each position for each message.
+	// maxPositions limits [store.Command.After] to what a router sends. Subscribers check each position for each message.
 	maxPositions = 64
 	// shortBytes is the length up to which a command takes little memory when it is decoded.
 	shortBytes = 4 << 10
@@ -104,8 +104,8 @@ func (c *Conn) rebuild(from actors.Ref, receiver string, q, rebuilt *message.Req
 func (c *Conn) rebuildBody(from actors.Ref, receiver string, body []byte, rebuilt *message.Request) (answer *message.Response) {
 	g := c.gate
 	if len(body) > shortBytes {
-		bytes, limit := kv.DecodedBytes(body), c.view.commandBytes
-		if len(body) > kv.MaxCommandBytes || (limit > 0 && bytes > limit) {
+		bytes, limit := store.DecodedBytes(body), c.view.commandBytes
+		if len(body) > store.MaxCommandBytes || (limit > 0 && bytes > limit) {
 			return denied("ERR the command is too large for the node's --memory-budget")
 		}
 		if bytes > maxPieceBytes {
@@ -124,7 +124,7 @@ func (c *Conn) rebuildBody(from actors.Ref, receiver string, body []byte, rebuil
 	if len(command.After) > maxPositions {
 		return denied("ERR a command may follow at most %d partitions", maxPositions)
 	}
-	command.After = kv.MergePositions(command.After)
+	command.After = store.MergePositions(command.After)
 	c.after = command.After
 	if !g.isPlausible(max(rebuilt.Seen, rebuilt.Reached, rebuilt.Close)) {
 		return &message.Response{Outcome: message.Overloaded, Body: []byte(message.Ahead)}
@@ -135,7 +135,7 @@ func (c *Conn) rebuildBody(from actors.Ref, receiver string, body []byte, rebuil
 			return &message.Response{Outcome: message.Overloaded}
 		}
 	}
-	if kv.HasScript(command.Ops) || (len(command.Ops) == 1 && command.Ops[0].Kind == kv.Join) {
+	if store.HasScript(command.Ops) || (len(command.Ops) == 1 && command.Ops[0].Kind == store.Join) {
 		g.watch.add(from.Node, rebuilt.ID, c)
 	}
 	rebuilt.Body = command.AppendTo(make([]byte, 0, len(body)+binary.MaxVarintLen64))
@@ -146,8 +146,8 @@ func (c *Conn) rebuildBody(from actors.Ref, receiver string, body []byte, rebuil
 }
 
 // restrict decodes a command, and applies the user's rules to it.
-func (c *Conn) restrict(body []byte, isRead bool) (command kv.Command, answer *message.Response) {
-	command, err := kv.DecodeCommandInto(c.ops, body)
+func (c *Conn) restrict(body []byte, isRead bool) (command store.Command, answer *message.Response) {
+	command, err := store.DecodeCommandInto(c.ops, body)
 	c.ops = command.Ops
 	if err == nil {
 		err = command.Validate()
@@ -168,7 +168,7 @@ func (c *Conn) restrict(body []byte, isRead bool) (command kv.Command, answer *m
 		c.report("command", atTopLevel, "write")
 		return command, denied("NOPERM this user has no permissions to run any command that writes")
 	}
-	if kv.HasScript(command.Ops) && scriptBytes(command.Ops) > kv.MaxCommandBytes-len(body) {
+	if store.HasScript(command.Ops) && scriptBytes(command.Ops) > store.MaxCommandBytes-len(body) {
 		return command, denied("ERR each script carries its user's rules, which makes the request too long: send fewer scripts at once")
 	}
 	return command, nil
@@ -182,12 +182,12 @@ func (c *Conn) releaseOps() {
 	clear(c.ops)
 }
 
-func neverBlocks(o kv.Op) bool { return !waitable.CanWait(&o) }
+func neverBlocks(o store.Op) bool { return !waitable.CanWait(&o) }
 
 // scriptBytes returns by how much the user's rules lengthen a command.
-func scriptBytes(ops []kv.Op) (bytes int) {
+func scriptBytes(ops []store.Op) (bytes int) {
 	const overhead = 128
-	for i := 0; i < len(ops) && bytes <= kv.MaxCommandBytes; i++ {
+	for i := 0; i < len(ops) && bytes <= store.MaxCommandBytes; i++ {
 		bytes += overhead + len(ops[i].Rules)
 	}
 	return bytes

@@ -3,15 +3,15 @@ package gate
 import (
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
 func TestCostlyCommandsRunWithinTheBudget(t *testing.T) {
 	b := newBench(t, shopRules)
-	for _, o := range []kv.Op{{Kind: kv.Join}, kv.NewScript(nil).Op(nil, 0, false), kv.DoOp([][]byte{[]byte("spop"), []byte("shop:1")})} {
+	for _, o := range []store.Op{{Kind: store.Join}, store.NewScript(nil).Op(nil, 0, false), store.DoOp([][]byte{[]byte("spop"), []byte("shop:1")})} {
 		if !b.send(replica, requestFor(o)) || !b.passedCommand().Large {
 			t.Errorf("%v has not passed as a large command", o)
 		}
@@ -36,22 +36,22 @@ func TestWaiterSendsOnlyBlockingCommands(t *testing.T) {
 }
 
 func TestOnlyTheOwnerStoresAUsersKey(t *testing.T) {
-	verdicts := map[kv.Verdict]int{}
+	verdicts := map[store.Verdict]int{}
 	for partition := range 2 {
 		b := newStoreBench(t)
-		b.apply(kv.RaisePartition(kv.Level, partition, 2))
-		reply, _ := kv.DecodeReply(b.run(requestFor(put("shop:1"))))
+		b.apply(store.RaisePartition(store.Level, partition, 2))
+		reply, _ := store.DecodeReply(b.run(requestFor(put("shop:1"))))
 		verdicts[reply.Verdict]++
 	}
-	if verdicts[kv.Applied] != 1 || verdicts[kv.Misplaced] != 1 {
+	if verdicts[store.Applied] != 1 || verdicts[store.Misplaced] != 1 {
 		t.Errorf("the verdicts are %v", verdicts)
 	}
 }
 
 func TestPositionsAreLimited(t *testing.T) {
-	c, _ := kv.DecodeCommand(requestFor(put("shop:1")).Body)
+	c, _ := store.DecodeCommand(requestFor(put("shop:1")).Body)
 	for p := range maxPositions + 1 {
-		c.After = append(c.After, kv.MessagePosition{Partition: p})
+		c.After = append(c.After, store.MessagePosition{Partition: p})
 	}
 	if newBench(t, shopRules).send(replica, message.Request{Body: c.AppendTo(nil)}) {
 		t.Errorf("%d positions have passed", len(c.After))

@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -18,8 +18,8 @@ import (
 // twice.
 func (c *Conn) sessionID(chosen uint64) uint64 {
 	const notZero = 2
-	owner, own := c.hash(0)&kv.SessionOwnerMask, c.hash(chosen)&^(kv.SessionOwnerMask|kv.GrowingUpload)
-	return owner | own | chosen&kv.GrowingUpload | notZero
+	owner, own := c.hash(0)&store.SessionOwnerMask, c.hash(chosen)&^(store.SessionOwnerMask|store.GrowingUpload)
+	return owner | own | chosen&store.GrowingUpload | notZero
 }
 
 func (c *Conn) hash(n uint64) uint64 {
@@ -31,7 +31,7 @@ func (c *Conn) hash(n uint64) uint64 {
 // minReplyQuota holds the last replies of thousands of idle clients.
 const minReplyQuota = 8 << 20
 
-// replyQuota returns the [kv.Command.Quota]. In all partitions together, a user gets the memory of one command.
+// replyQuota returns the [store.Command.Quota]. In all partitions together, a user gets the memory of one command.
 func (v *view) replyQuota() uint64 { return uint64(max(v.commandBytes/len(v.Owners), minReplyQuota)) }
 
 // sessions holds the write sessions that a user may have in the stores. A store with too many sessions advances its clock until
@@ -51,12 +51,12 @@ const (
 
 // useSession reports whether a session is within the user's quota for a partition. A user can send requests through every node,
 // so the quotas of all nodes together are half of a store's limit.
-func (c *Conn) useSession(receiver string, s kv.Session) bool {
+func (c *Conn) useSession(receiver string, s store.Session) bool {
 	group, isReplica := message.GroupOf(receiver)
 	if !isReplica {
 		group = wire.Group(0) // it keeps the coordinator's sessions
 	}
-	quota, now := max(kv.MaxSessions/2/len(c.view.Members), minSessions), c.gate.config.Now()
+	quota, now := max(store.MaxSessions/2/len(c.view.Members), minSessions), c.gate.config.Now()
 	c.gate.mu.Lock()
 	defer c.gate.mu.Unlock()
 	return c.account.sessions.use(group, sessionKey{s.ID, s.Born}, quota, now)
@@ -84,7 +84,7 @@ func (s *sessions) sweep(now time.Duration) {
 	s.sweptAt = now
 	for _, usedAt := range s.usedAt { // any order: each entry is checked by itself
 		for key, at := range usedAt { // any order: likewise
-			if now-at > time.Duration(kv.SessionTTL) {
+			if now-at > time.Duration(store.SessionTTL) {
 				delete(usedAt, key)
 			}
 		}

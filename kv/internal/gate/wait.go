@@ -4,11 +4,11 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -52,7 +52,7 @@ func (c *Conn) checkBlockingCommand(body []byte) acl.Denial {
 	if len(body) > shortBytes {
 		return acl.Denial{}
 	}
-	command, err := kv.DecodeCommand(body)
+	command, err := store.DecodeCommand(body)
 	if err != nil || len(command.Ops) != 1 {
 		return acl.Denial{}
 	}
@@ -99,10 +99,10 @@ func blockingCommands(w *message.Wait, i int) []string {
 	return nil
 }
 
-// checkLine returns why none of the commands is permitted for a [kv.QualifiedKey].
+// checkLine returns why none of the commands is permitted for a [store.QualifiedKey].
 func (c *Conn) checkLine(qualified string, commands []string) acl.Denial {
-	db, key := kv.SplitKey(qualified)
-	if len(commands) == 0 || len(key) > kv.MaxKeyBytes || kv.QualifiedKey(db, key) != qualified {
+	db, key := store.SplitKey(qualified)
+	if len(commands) == 0 || len(key) > store.MaxKeyBytes || store.QualifiedKey(db, key) != qualified {
 		return acl.Denial{Reason: acl.Key, Object: key}
 	}
 	if db != 0 {

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -55,15 +55,15 @@ func (g *Gate) Sent(client actors.NodeID, m actors.Message) {
 		return
 	}
 	if c := g.watch.take(requestKey{client, r.ID}); c != nil && r.Outcome == message.Done {
-		reply, _ := kv.DecodeReply(r.Body) // of a long reply, only the first piece is seen
+		reply, _ := store.DecodeReply(r.Body) // of a long reply, only the first piece is seen
 		c.reportResults(&reply)
 	}
 }
 
 // reportResults reports the denials in the reply to a denied command, or to scripts.
-func (c *Conn) reportResults(reply *kv.Reply) {
+func (c *Conn) reportResults(reply *store.Reply) {
 	context := inScript
-	if reply.Verdict == kv.Denied {
+	if reply.Verdict == store.Denied {
 		context = atTopLevel
 	}
 	for i := range reply.Results {

@@ -1,6 +1,6 @@
 // Package level lists the feature levels. A cluster's level determines what its replicas compute, so a change to that
 // needs a level that no release supports yet. The numbers are stored in logs, snapshots and cluster maps, and never
-// change. The packages kv and directory export them under their own names.
+// change. The packages store and directory export them under their own names.
 package level
 
 // The feature levels, in ascending order.

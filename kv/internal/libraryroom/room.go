@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -28,7 +28,7 @@ type Nodes interface {
 // Survey returns the memory that the libraries may take in each partition, for the Room of a change. It returns zero if nothing
 // limits them. A node that is failing or does not answer sets no limit.
 func Survey(ctx context.Context, m ring.Map, nodes Nodes) (room int64) {
-	if m.Level < kv.LimitsLevel {
+	if m.Level < store.LimitsLevel {
 		return 0
 	}
 	for _, member := range m.Members {

@@ -5,7 +5,7 @@
 // collection. A [Snapshot] reads the records as they were at one moment, while the table keeps changing.
 // A [Tracker] estimates how much the keys are used, and finds the keys to evict.
 //
-// The package knows nothing of commands, clocks or undo. Package kv decides what a write means and when a key has expired.
+// The package knows nothing of commands, clocks or undo. Package store decides what a write means and when a key has expired.
 // The order of keys and the totals are equal in all replicas. The layout in memory is not, so no replicated result may
 // depend on [Table.Pick].
 //

@@ -5,21 +5,21 @@
 package waitable
 
 import (
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// IsLock reports whether o is the write that acquires a lock. Leaders queue it from [kv.LimitsLevel] on.
-func IsLock(o *kv.Op) bool { return o.Kind == kv.PutExpiring && o.If == kv.IfAbsent }
+// IsLock reports whether o is the write that acquires a lock. Leaders queue it from [store.LimitsLevel] on.
+func IsLock(o *store.Op) bool { return o.Kind == store.PutExpiring && o.If == store.IfAbsent }
 
 // CanWait reports whether o is a blocking command or acquires a lock.
-func CanWait(o *kv.Op) bool {
-	return IsLock(o) || (o.Kind == kv.Do && redis.Lookup(o.Args).Is(redis.Blocking))
+func CanWait(o *store.Op) bool {
+	return IsLock(o) || (o.Kind == store.Do && redis.Lookup(o.Args).Is(redis.Blocking))
 }
 
 // WaitOf returns what o waits for. It has no keys if o cannot wait, or has invalid arguments.
-func WaitOf(o *kv.Op) redis.Wait {
+func WaitOf(o *store.Op) redis.Wait {
 	switch {
 	case IsLock(o):
 		return redis.Wait{Keys: [][]byte{o.Key}, Type: collection.None}
@@ -34,6 +34,6 @@ func WaitOf(o *kv.Op) redis.Wait {
 }
 
 // EndsWait reports whether a waiter's command has ended its wait. Otherwise it has found no element, or the lock was held.
-func EndsWait(results []kv.Result) bool {
-	return len(results) > 0 && results[0].Code != kv.Absent && results[0].Code != kv.Mismatch
+func EndsWait(results []store.Result) bool {
+	return len(results) > 0 && results[0].Code != store.Absent && results[0].Code != store.Mismatch
 }

@@ -14,11 +14,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/metrics"
 	"github.com/understudy-kv/understudy/kv/server/resp"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -183,7 +183,7 @@ func TestCommandsAreMeasured(t *testing.T) {
 	_, s := serve(t, sound())
 	s.Commands = metrics.NewTimedStore(storeOf{})
 	answered := 0
-	call := &router.Call{Ops: []kv.Op{{Kind: kv.Put}}, Done: func(*router.Call) { answered++ }}
+	call := &router.Call{Ops: []store.Op{{Kind: store.Put}}, Done: func(*router.Call) { answered++ }}
 	for range 3 {
 		s.Commands.Submit([]*router.Call{call})
 	}

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server"
 	"github.com/understudy-kv/understudy/kv/server/metrics"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestGoClientsAreCounted(t *testing.T) {
@@ -28,13 +28,13 @@ func TestGoClientsAreCounted(t *testing.T) {
 	defer c.Close()
 
 	a, b := []byte("a"), []byte("b") // in different partitions
-	get, put := kv.Op{Kind: kv.Get, Key: a}, kv.Op{Kind: kv.Put, Key: a}
+	get, put := store.Op{Kind: store.Get, Key: a}, store.Op{Kind: store.Put, Key: a}
 	for _, call := range []*router.Call{
-		{Ops: []kv.Op{put}},
-		{Ops: []kv.Op{get}},
-		{Ops: []kv.Op{get, get}},
-		{Ops: []kv.Op{get}, Session: router.NewSession(router.SessionConfig{})},
-		{Ops: []kv.Op{{Kind: kv.Begin, Key: a}, put, {Kind: kv.Put, Key: b}}},
+		{Ops: []store.Op{put}},
+		{Ops: []store.Op{get}},
+		{Ops: []store.Op{get, get}},
+		{Ops: []store.Op{get}, Session: router.NewSession(router.SessionConfig{})},
+		{Ops: []store.Op{{Kind: store.Begin, Key: a}, put, {Kind: store.Put, Key: b}}},
 	} {
 		_, err := c.Run(t.Context(), call)
 		check(err)

@@ -17,12 +17,12 @@ import (
 
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/readiness"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/internal/goclients"
 	"github.com/understudy-kv/understudy/kv/server/resp"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -39,8 +39,8 @@ type exporter struct {
 
 func (e *exporter) ObserveSync(d time.Duration) { e.syncs.Record(d) }
 
-func (e *exporter) ObserveCommands(store resp.Store) resp.Store {
-	e.commands = NewTimedStore(store)
+func (e *exporter) ObserveCommands(inner resp.Store) resp.Store {
+	e.commands = NewTimedStore(inner)
 	return e.commands
 }
 
@@ -402,14 +402,14 @@ type TimedStore struct {
 	reads, writes prometheus.Observer
 }
 
-// NewTimedStore returns a store that measures the calls to store.
-func NewTimedStore(store resp.Store) *TimedStore {
+// NewTimedStore returns a store that measures the calls to inner.
+func NewTimedStore(inner resp.Store) *TimedStore {
 	v := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name:    "understudy_command_duration_seconds",
 		Help:    "Latency of Redis commands. Only the first command of each pipelined batch is measured.",
 		Buckets: goclients.Bounds[:], // so that the quantiles of both kinds of client are comparable
 	}, []string{"kind"})
-	return &TimedStore{Store: store, vector: v, reads: v.WithLabelValues("read"), writes: v.WithLabelValues("write")}
+	return &TimedStore{Store: inner, vector: v, reads: v.WithLabelValues("read"), writes: v.WithLabelValues("write")}
 }
 
 // Submit implements [resp.Store].
@@ -424,7 +424,7 @@ func (d *TimedStore) Submit(calls []*router.Call) {
 // be reused.
 func (d *TimedStore) observe(call *router.Call) {
 	to := d.reads
-	if (kv.Command{Ops: call.Ops}).IsWrite() {
+	if (store.Command{Ops: call.Ops}).IsWrite() {
 		to = d.writes
 	}
 	began, done := time.Now(), call.Done

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/acl"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -38,7 +38,7 @@ func aclSetUser(r *request) {
 		r.fail("ERR " + err.Error())
 		return
 	}
-	r.conn.awaitLevel(kv.ApplicationLevel) // if the level is not reached, the directory group refuses the change and names the level
+	r.conn.awaitLevel(store.ApplicationLevel) // if the level is not reached, the directory group refuses the change and names the level
 	r.okUnless(r.changeUsers(func(users *userSet) (change directory.UserChange, problem string) {
 		old, base := users.byName[name], acl.New()
 		if old != nil {

@@ -7,16 +7,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // An instant is a store that answers every call immediately, with the same results.
 type instant struct {
 	nodes   wire.ClusterMap
-	results []kv.Result
+	results []store.Result
 }
 
 func (s *instant) Map() wire.ClusterMap { return s.nodes }
@@ -41,8 +41,8 @@ func BenchmarkPipeline(b *testing.B) {
 	} {
 		for _, depth := range []int{1, 16, 256} {
 			b.Run(fmt.Sprintf("%s/%d", row.name, depth), func(b *testing.B) {
-				store := &instant{testMap(), slices.Repeat([]kv.Result{{Code: kv.OK, Value: []byte(value)}}, maxSeriesOps)}
-				_, address := start(b, Config{Store: store})
+				backend := &instant{testMap(), slices.Repeat([]store.Result{{Code: store.OK, Value: []byte(value)}}, maxSeriesOps)}
+				_, address := start(b, Config{Store: backend})
 				socket := servertest.Dial(b, address)
 				request := []byte(strings.Repeat(row.command, depth))
 				reply := make([]byte, depth*len(row.reply))

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A connection is blocked from when it submits a command such as BLPOP until that command is answered. The store does
@@ -53,7 +53,7 @@ const (
 const maxBlockingBytes = 1 << 20
 
 // block answers the request once op has found something, or its timeout has expired.
-func (r *request) block(op kv.Op) {
+func (r *request) block(op store.Op) {
 	if _, problem := r.spec.Wait(op.Args); problem != "" {
 		r.fail(problem)
 		return
@@ -70,7 +70,7 @@ func (r *request) block(op kv.Op) {
 	}
 	r.bytes = 0
 	b, s := &blockedCall{command: r.spec, args: slices.Clone(r.args), answered: make(chan struct{})}, r.conn.server
-	b.Ops, b.Block, b.keptBytes = []kv.Op{op}, true, keptBytes
+	b.Ops, b.Block, b.keptBytes = []store.Op{op}, true, keptBytes
 	b.inPipeline = r.conn.inPipeline
 	r.conn.offerRepeats(b)
 	r.addCall(&b.Call)
@@ -121,7 +121,7 @@ func (r *request) chargeBlocked() {
 func renderBlocked(w *reply.Writer, r *request) {
 	r.call.Results = r.blocked.Results[:1]
 	switch reason := unblockReason(r.blocked.reason.Load()); {
-	case r.result().Code != kv.Absent:
+	case r.result().Code != store.Absent:
 		renderData(w, r)
 	case reason == asError:
 		w.Error("UNBLOCKED client unblocked via CLIENT UNBLOCK")

@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // untilBlocked waits until count connections are blocked.
@@ -124,7 +124,7 @@ func TestBlockingCommandsThatReturnImmediately(t *testing.T) {
 // The error must not be CLUSTERDOWN, after which a library would resend the whole pipeline and repeat the INCR.
 func TestFailedBlockingAheadOfOthers(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Do, router.Unavailable)
+	f.verdict = failing(store.Do, router.Unavailable)
 	_, address := start(t, Config{Store: f})
 	c := servertest.Dial(t, address)
 	c.Expect("BLPOP q 0\r\nINCR n", "-ERR BLPOP \"q\": cause; nothing happened, so it may be tried again\r\n")

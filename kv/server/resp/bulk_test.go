@@ -9,8 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestCommandsWithVeryManyKeys(t *testing.T) {
@@ -52,8 +52,8 @@ func TestCommandsWithVeryManyKeys(t *testing.T) {
 }
 
 func TestVeryManyKeysBeforeAnUpgrade(t *testing.T) {
-	_, address := start(t, Config{Store: newFakeAt(kv.TypesLevel)})
-	if got := servertest.Exchange(t, address, "DEL"+manyKeys(kv.MaxOps+1)+"\r\n"); !strings.Contains(got, "the limit is 4096 until") {
+	_, address := start(t, Config{Store: newFakeAt(store.TypesLevel)})
+	if got := servertest.Exchange(t, address, "DEL"+manyKeys(store.MaxOps+1)+"\r\n"); !strings.Contains(got, "the limit is 4096 until") {
 		t.Errorf("%q", got)
 	}
 }

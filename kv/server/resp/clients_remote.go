@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A load balancer spreads the connections of one application over the standalone ports of all nodes. Job queues find their workers
@@ -81,7 +81,7 @@ func (s *Server) applyToClient(verb string, c *conn) bool {
 // askOtherNodes returns the lines with which the other nodes answer a request. It asks only for a client of the standalone port.
 func (c *conn) askOtherNodes(verb, argument string) []string {
 	config := &c.server.config
-	if c.port != standalonePort || config.PubSub == nil || config.Store.Map().Level < kv.FidelityLevel {
+	if c.port != standalonePort || config.PubSub == nil || config.Store.Map().Level < store.FidelityLevel {
 		return nil
 	}
 	answers := make(chan pubsub.Answer, 1)

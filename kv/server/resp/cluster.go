@@ -9,9 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -30,9 +30,9 @@ func (c *conn) locate(r *request) (problem string) {
 			break
 		}
 	}
-	// A command that works below [kv.KeyspaceLevel] must not wait for that level, because an upgrade from the first
+	// A command that works below [store.KeyspaceLevel] must not wait for that level, because an upgrade from the first
 	// level may take long.
-	switch tooEarly := problem == crossPartition || (r.spans && c.server.config.Store.Map().Level < kv.KeyspaceLevel); {
+	switch tooEarly := problem == crossPartition || (r.spans && c.server.config.Store.Map().Level < store.KeyspaceLevel); {
 	case tooEarly && r.spec.canSplit() && c.tx == nil:
 		r.split, r.spans = true, true
 		return ""
@@ -43,7 +43,7 @@ func (c *conn) locate(r *request) (problem string) {
 }
 
 // include adds the slot of a key to l, or returns the error if the keys cannot be used together. Below
-// [kv.KeyspaceLevel] they must be in one partition. A client that follows MOVED is restricted to one slot, as in Redis.
+// [store.KeyspaceLevel] they must be in one partition. A client that follows MOVED is restricted to one slot, as in Redis.
 func (c *conn) include(l *location, slot uint16) (problem string) {
 	if !l.keyed || l.slot == slot {
 		l.keyed, l.slot = true, slot

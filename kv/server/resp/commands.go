@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -145,7 +145,7 @@ func (c *command) usesStore() bool {
 }
 
 // canSplit reports whether the keys of the command may lie in several partitions below
-// [kv.KeyspaceLevel]. The store's client splits the blocking commands that pop from one of many keys.
+// [store.KeyspaceLevel]. The store's client splits the blocking commands that pop from one of many keys.
 func (c *command) canSplit() bool {
 	return c.Is(redis.Splittable) || (c.Is(redis.Blocking) && (c.Keys.Last == -2 || c.Keys.CountAt > 0))
 }
@@ -162,9 +162,9 @@ func isOneOf(arg []byte, words ...string) bool {
 // runData runs a command of [redis.Table].
 func runData(r *request) {
 	t, keys := &r.translation, len(r.args)-1
-	if keys > kv.MaxOps && r.spec.Is(redis.Splittable) && r.conn.server.config.Store.Map().Level < kv.LargeLevel {
+	if keys > store.MaxOps && r.spec.Is(redis.Splittable) && r.conn.server.config.Store.Map().Level < store.LargeLevel {
 		r.failUnsupported(fmt.Sprintf("ERR %d keys in one command; the limit is %d until the cluster reaches feature level %d",
-			keys, kv.MaxOps, kv.LargeLevel))
+			keys, store.MaxOps, store.LargeLevel))
 		return
 	}
 	if r.spec.UsesAnyKey(r.args) {
@@ -180,14 +180,14 @@ func runData(r *request) {
 		r.fail(problem)
 		return
 	}
-	kv.SetDB(t.Ops, r.db)
+	store.SetDB(t.Ops, r.db)
 	r.conn.markOwnWrites(t.Ops)
 	t.Ops[0].Redeliver = r.asksForReceipt()
 	if r.conn.tx == nil && r.spec.Blocks(r.args) {
 		r.block(t.Ops[0])
 		return
 	}
-	r.slow = t.Ops[0].Kind == kv.Do && !r.spec.Is(redis.Splittable) && r.growsWithCollection()
+	r.slow = t.Ops[0].Kind == store.Do && !r.spec.Is(redis.Splittable) && r.growsWithCollection()
 	if !r.split {
 		r.replyWithAll(t.Ops, renderData)
 		if r.conn.isStrict() && r.spec.publishes() && !r.isQueued {

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A row is an inline command with its expected replies in RESP2 and RESP3. The field three is empty if the replies are
@@ -95,7 +95,7 @@ func TestStrings(t *testing.T) {
 		{"SETRANGE r 536870912 x", "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n", ""},
 		{"SETRANGE gap 536870911 x", ":536870912\r\n", ""},
 		{"DEL gap", ":1\r\n", ""},
-		{"MSET" + strings.Repeat(" m 1", kv.MaxOps+1), "+OK\r\n", ""},
+		{"MSET" + strings.Repeat(" m 1", store.MaxOps+1), "+OK\r\n", ""},
 		{"MSET {t}a 1 {t}b 2", "+OK\r\n", ""},
 		{"MGET {t}a {t}x {t}b", "*3\r\n$1\r\n1\r\n$-1\r\n$1\r\n2\r\n", "*3\r\n$1\r\n1\r\n_\r\n$1\r\n2\r\n"},
 		{"MSET a 1 a", "-ERR wrong number of arguments for 'mset' command\r\n", ""},
@@ -159,7 +159,7 @@ func TestKeysOfSeveralSlots(t *testing.T) {
 }
 
 func TestSeveralPartitionsBeforeAnUpgrade(t *testing.T) {
-	_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
+	_, address := start(t, Config{Store: newFakeAt(store.KeyspaceLevel - 1)})
 	c := servertest.Dial(t, address)
 	c.Expect("MSET a 1 x 2", "+OK\r\n")
 	c.Expect("SET b 3", "+OK\r\n")
@@ -453,7 +453,7 @@ func TestInfoReturnsTheRequestedSections(t *testing.T) {
 
 func TestInfoOmitsUnavailableKeyCounts(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Size, router.Unavailable)
+	f.verdict = failing(store.Size, router.Unavailable)
 	_, address := start(t, Config{Store: f})
 	if got, want := servertest.Exchange(t, address, "INFO keyspace\r\n"), "$12\r\n# Keyspace\r\n\r\n"; got != want {
 		t.Errorf("%q, want %q", got, want)

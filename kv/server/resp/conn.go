@@ -9,9 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A conn is one client. One goroutine receives its commands and submits them, in run; another writes the replies, in
@@ -316,7 +316,7 @@ func (c *conn) closeWithError(text string) {
 
 // await runs the operations of a barrier immediately, for a command whose effect on the connection depends on their
 // results. It reports false if the connection ends first.
-func (c *conn) await(r *request, ops []kv.Op) bool {
+func (c *conn) await(r *request, ops []store.Op) bool {
 	c.registerTrackedKeys()
 	call := &router.Call{Ops: ops, Partition: r.call.Partition, Linearizable: c.tracksReads()}
 	caller := c.access.user

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -59,11 +59,11 @@ func (t *costs) weigh(r *request) int {
 // could exceed the memory limit by far before its leader notices.
 func (r *request) paddingBytes() (n int) {
 	for i := range r.call.Ops {
-		if op := &r.call.Ops[i]; op.Kind == kv.Overwrite {
-			n += int(min(op.Offset, kv.MaxPaddingBytes))
+		if op := &r.call.Ops[i]; op.Kind == store.Overwrite {
+			n += int(min(op.Offset, store.MaxPaddingBytes))
 		}
 	}
-	return min(n, kv.MaxPaddingBytes)
+	return min(n, store.MaxPaddingBytes)
 }
 
 // encoded updates the estimates from a request whose reply is encoded. The expected work rises immediately, and falls
@@ -88,7 +88,7 @@ func (t *costs) encoded(r *request) {
 }
 
 func (r *request) isSlowWrite() bool {
-	return r.slow && r.blocked == nil && len(r.calls) == 1 && kv.Command{Ops: r.call.Ops}.IsWrite()
+	return r.slow && r.blocked == nil && len(r.calls) == 1 && store.Command{Ops: r.call.Ops}.IsWrite()
 }
 
 var errNoTurn = errors.New("too many expensive writes are waiting for this partition")
@@ -126,7 +126,7 @@ func (r *request) steps() (steps int64) {
 	}
 	for i := range r.call.Results {
 		result := &r.call.Results[i]
-		if result.Code == kv.TooLarge {
+		if result.Code == store.TooLarge {
 			return redis.MaxSteps
 		}
 		steps += int64(result.Steps)
@@ -150,11 +150,11 @@ func (r *request) limitResults(call *router.Call) {
 	if unexpected <= len(call.Results)*r.conn.server.sizes.argumentBytes {
 		return
 	}
-	write, s := kv.Command{Ops: call.Ops}.IsWrite(), r.conn.server.config.Scale
-	if r.conn.costs.hold(r, unexpected, !write && bytes > s.Bytes(kv.MaxReplyBytes)) {
+	write, s := store.Command{Ops: call.Ops}.IsWrite(), r.conn.server.config.Scale
+	if r.conn.costs.hold(r, unexpected, !write && bytes > s.Bytes(store.MaxReplyBytes)) {
 		return
 	}
-	if bytes > s.Bytes(kv.MaxValueBytes) && r.deferValue(call) {
+	if bytes > s.Bytes(store.MaxValueBytes) && r.deferValue(call) {
 		return
 	}
 	failure := &router.Error{Code: router.Overloaded, Err: errUnread}
@@ -166,11 +166,11 @@ func (r *request) limitResults(call *router.Call) {
 
 // deferValue drops the value of a GET, which the writer then reads in parts in its turn. It reports false for other calls.
 func (r *request) deferValue(call *router.Call) bool {
-	if !r.translation.MayBeLong || call.Ops[0].Kind != kv.Get || call.Series {
+	if !r.translation.MayBeLong || call.Ops[0].Kind != store.Get || call.Series {
 		return false
 	}
 	get := &call.Results[0]
-	*get = kv.Result{Code: kv.OnlyRanges, Number: int64(len(get.Value)), Version: get.Version}
+	*get = store.Result{Code: store.OnlyRanges, Number: int64(len(get.Value)), Version: get.Version}
 	return true
 }
 

@@ -3,11 +3,11 @@ package resp
 import (
 	"math"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // SELECT index
@@ -47,24 +47,24 @@ func swapDB(r *request) {
 		dbs[i] = n
 	}
 	switch m := r.conn.server.config.Store.Map(); {
-	case min(dbs[0], dbs[1]) < 0 || max(dbs[0], dbs[1]) >= kv.Databases:
+	case min(dbs[0], dbs[1]) < 0 || max(dbs[0], dbs[1]) >= store.Databases:
 		r.fail("ERR DB index is out of range")
 	case m.Partitions() == 0:
 		r.failWithoutMap()
 	case m.Partitions() > 1 && !router.MaySpan(m):
 		r.fail(swapNeedsUpgrade)
 	default:
-		r.runEverywhere(kv.Op{Kind: kv.Swap, DB: uint8(dbs[0]), OtherDB: uint8(dbs[1])}, renderOK)
+		r.runEverywhere(store.Op{Kind: store.Swap, DB: uint8(dbs[0]), OtherDB: uint8(dbs[1])}, renderOK)
 	}
 }
 
 func renderOK(w *reply.Writer, _ *request) { w.OK() }
 
 // sizeOps returns a Size for each database that a cluster of the given level has.
-func sizeOps(level uint64) []kv.Op {
-	ops := []kv.Op{{Kind: kv.Size}}
-	for db := uint8(1); db < kv.Databases && level >= kv.ApplicationLevel; db++ {
-		ops = append(ops, kv.Op{Kind: kv.Size, DB: db})
+func sizeOps(level uint64) []store.Op {
+	ops := []store.Op{{Kind: store.Size}}
+	for db := uint8(1); db < store.Databases && level >= store.ApplicationLevel; db++ {
+		ops = append(ops, store.Op{Kind: store.Size, DB: db})
 	}
 	return ops
 }

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // The keys a and b are in different partitions.
@@ -18,7 +18,7 @@ func TestDatabasesOfSeveralPartitions(t *testing.T) {
 		{"SET a one", ok, ""},
 		{"SET b two EX 100", ok, ""},
 		{"MGET a b", "*2\r\n$3\r\none\r\n$3\r\ntwo\r\n", ""},
-		{"EXISTS a" + strings.Repeat(" b", kv.MaxOps), ":4097\r\n", ""},
+		{"EXISTS a" + strings.Repeat(" b", store.MaxOps), ":4097\r\n", ""},
 		{"DBSIZE", ":2\r\n", ""},
 		{"KEYS b", "*1\r\n$1\r\nb\r\n", ""},
 		{"MOVE b 15", ":1\r\n", ""},

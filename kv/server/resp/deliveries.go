@@ -8,25 +8,25 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// With [kv.Redelivery], a popped element returns to its list unless this server confirms its receipt. This file follows a receipt
+// With [store.Redelivery], a popped element returns to its list unless this server confirms its receipt. This file follows a receipt
 // with its reply until the client's host has acknowledged that reply. receipts.go then confirms it. Dropping a receipt is always
 // safe, because the element is only delivered again.
 
 // A delivery is the receipt for one pop, or for consecutive pops of one connection.
 type delivery struct {
-	kv.Receipt
+	store.Receipt
 	conn      *conn
 	submitted time.Duration // the server's uptime when the first pop was submitted
 	since     time.Duration // when its result arrived
 	written   time.Duration // and when the reply was written
 	end       int64         // how many bytes the connection had written then
 	hasLeft   bool          // the client had closed the connection when the acknowledgement was noticed, after a disturbance
-	evidence  kv.Evidence
+	evidence  store.Evidence
 }
 
 // deliveriesBytes estimates the memory of some deliveries.
@@ -69,17 +69,17 @@ func (u *unacknowledged) all() iter.Seq[delivery] {
 	}
 }
 
-// asksForReceipt reports whether a command gets [kv.Op.Redeliver]. Only the store knows whether the setting covers it.
+// asksForReceipt reports whether a command gets [store.Op.Redeliver]. Only the store knows whether the setting covers it.
 func (r *request) asksForReceipt() bool {
 	c := r.conn
 	if !r.spec.Is(redis.ListPop) || c.tx != nil || c.options.noReplies || c.options.skipReplies > 0 {
 		return false
 	}
 	level := &c.server.receipts.level
-	if level.Load() < kv.FidelityLevel {
+	if level.Load() < store.FidelityLevel {
 		level.Store(c.server.config.Store.Map().Level)
 	}
-	return level.Load() >= kv.RedeliveryLevel
+	return level.Load() >= store.RedeliveryLevel
 }
 
 // notePopped is called by the store when a call of the request has ended, and does not block.
@@ -113,7 +113,7 @@ func (w *replyWriter) addUnwritten(d delivery) {
 }
 
 // merge is called when a receipt has been extended by a part, so that a backlog takes only the memory that it has reserved.
-func (u *unacknowledged) merge(whole, part kv.Receipt) {
+func (u *unacknowledged) merge(whole, part store.Receipt) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	delete(u.unwritten, popID{part.Key, part.First})
@@ -211,7 +211,7 @@ func (w *replyWriter) awaitAcknowledgements() {
 	if half, ok := w.socket.(interface{ CloseWrite() error }); ok {
 		_ = half.CloseWrite() // it fails if the stream has ended already
 	}
-	w.awaitProgress(kv.ConfirmationTime)
+	w.awaitProgress(store.ConfirmationTime)
 }
 
 // delayCloseNotify holds back the last record of TLS. A client that closes without reading that record sends a reset instead of

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // This file handles the deliveries that a healthy client does not acknowledge in time, because it reads slowly or resets its
@@ -38,14 +38,14 @@ func (w *replyWriter) reviewLate() {
 	if now-u.reviewedAt < renewalInterval {
 		return
 	}
-	renews := u.movedAt > u.reviewedAt && s.receipts.level.Load() >= kv.FidelityLevel
+	renews := u.movedAt > u.reviewedAt && s.receipts.level.Load() >= store.FidelityLevel
 	u.reviewedAt = now
 	var renewals []delivery
 	oldest := now
 	for d := range u.all() {
 		oldest = min(oldest, d.since)
 		if renews && now-d.since >= renewalInterval {
-			d.evidence = kv.ReplyMoving
+			d.evidence = store.ReplyMoving
 			renewals = append(renewals, d)
 		}
 	}
@@ -54,7 +54,7 @@ func (w *replyWriter) reviewLate() {
 		u.renewedAt = now
 	}
 	waitsSince := max(oldest, u.renewedAt)
-	u.isStalled = now-waitsSince > kv.ConfirmationTime
+	u.isStalled = now-waitsSince > store.ConfirmationTime
 	if u.isStalled && waitsSince > u.stalledAt && waitsSince > s.disturbedAt(now) {
 		u.stalledAt = now
 		s.receipts.stalls.count(now)
@@ -92,7 +92,7 @@ func (w *replyWriter) endDeliveries() {
 	var reset []delivery
 	for _, d := range u.deliveries {
 		if u.resetAt != 0 && d.end <= u.sentBytes && u.resetAt-max(d.written, u.movedAt) <= promptResetTime {
-			d.evidence, d.hasLeft = kv.ReplyReset, true
+			d.evidence, d.hasLeft = store.ReplyReset, true
 			reset = append(reset, d)
 		}
 	}
@@ -101,7 +101,7 @@ func (w *replyWriter) endDeliveries() {
 		return
 	}
 	s.receipts.resets.count(u.resetAt)
-	if s.receipts.level.Load() >= kv.FidelityLevel {
+	if s.receipts.level.Load() >= store.FidelityLevel {
 		s.receipts.add(reset)
 	}
 }

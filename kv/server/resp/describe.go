@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // COMMAND
@@ -44,7 +44,7 @@ func commandList(r *request) {
 		r.fail(redis.SyntaxError)
 		return
 	default:
-		if problem := checkLengths("pattern", filter[2:], kv.MaxPatternBytes); problem != "" {
+		if problem := checkLengths("pattern", filter[2:], store.MaxPatternBytes); problem != "" {
 			r.fail(problem)
 			return
 		}

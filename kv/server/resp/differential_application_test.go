@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	kvredis "github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // applicationPrefixes holds the prefix of each application's keys.
@@ -22,7 +22,7 @@ const (
 var notInApplications = strings.Fields("dbsize flushall flushdb keys randomkey scan swapdb lcs")
 
 // oddKeys replaces two keys by the shortest and the longest valid key.
-var oddKeys = map[string]string{"b:string2": "", "b:list2": "b:" + strings.Repeat("k", kv.MaxKeyBytes-2)}
+var oddKeys = map[string]string{"b:string2": "", "b:list2": "b:" + strings.Repeat("k", store.MaxKeyBytes-2)}
 
 // ownKeys is the row of a KEYS that matches the keys of one application. It needs no observer.
 const ownKeys = "own keys"
@@ -59,7 +59,7 @@ func newApplication(seed uint64, number int, rows []draw.Row) *application {
 	a.Prefix, a.Size = applicationPrefixes[number], draw.OneOf(a.Generator, 3, 8, 30)
 	a.Vary, a.longBytes = a.varyLength, draw.OneOf(a.Generator, 16<<10, 256<<10, 1<<20)
 	if seed%11 == 0 && number == 1 {
-		a.longBytes = 2 * kv.MaxValueBytes
+		a.longBytes = 2 * store.MaxValueBytes
 	}
 	for _, r := range rows {
 		isExcluded := !isDrawn(r) || slices.Contains(notInApplications, r.Name) || r.Group == "transactions"
@@ -86,7 +86,7 @@ func (a *application) varyLength(value string) string {
 	if a.OneIn(6) {
 		return ""
 	}
-	length := kv.MaxValueBytes>>a.IntN(17) + draw.OneOf(a.Generator, -1, 0, 1, -a.IntN(128))
+	length := store.MaxValueBytes>>a.IntN(17) + draw.OneOf(a.Generator, -1, 0, 1, -a.IntN(128))
 	if !a.OneIn(8) || length > a.longBytes {
 		return value
 	}

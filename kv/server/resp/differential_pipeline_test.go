@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -61,8 +61,8 @@ func (s clusterSetup) start(t *testing.T) *server.Cluster {
 	defer admin.Close()
 	if s.redelivery {
 		done := make(chan error, 1)
-		op := kv.SetRedeliveryOp(kv.Redelivery{On: true}, scope.AllParts)
-		call := &client.Call{Ops: []kv.Op{op}, Partition: router.Everywhere, Timeout: patience}
+		op := store.SetRedeliveryOp(store.Redelivery{On: true}, scope.AllParts)
+		call := &client.Call{Ops: []store.Op{op}, Partition: router.Everywhere, Timeout: patience}
 		call.Done = func(*client.Call) { done <- call.Err }
 		admin.Submit([]*client.Call{call})
 		must(0, <-done)(t)

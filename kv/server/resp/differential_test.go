@@ -11,10 +11,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	kvredis "github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 const defaultSequences = 200
@@ -52,7 +52,7 @@ var notInRedis = strings.Fields(`cas client|capa client|no-touch client|setinfo 
 
 // newerThanRedis reports whether a data command was added after feature level 8, which completed the data commands of Redis 7.0.
 func newerThanRedis(name string) bool {
-	return slices.ContainsFunc(kvredis.Table(), func(c *kvredis.Command) bool { return c.Name == name && c.Level > kv.MigrationLevel })
+	return slices.ContainsFunc(kvredis.Table(), func(c *kvredis.Command) bool { return c.Name == name && c.Level > store.MigrationLevel })
 }
 
 // withoutNewerOptions removes from a usage the options that Redis 7.0 does not have.

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -60,7 +60,7 @@ var readRooms = sync.Pool{New: func() any { return new(readRoom) }}
 // A shortRead is one command of a direct read.
 type shortRead struct {
 	admitted
-	translation kv.Translation
+	translation store.Translation
 }
 
 // maxCombinedReads is how many reads of a pipeline share one visit to the replica, in which their cache misses overlap.
@@ -81,8 +81,8 @@ func (c *conn) beginBatch() {
 	if c.server.config.ReadDirect != nil {
 		m := c.server.config.Store.Map()
 		d.layout = m.Placement()
-		d.readsKeyspace = d.layout.Span() == 1 && m.Level >= kv.LayoutLevel && !c.isStrict()
-		d.confirmer.beginBatch(c.server.config.Confirm != nil && m.Level >= kv.StandaloneLevel && router.PrefersFollowers(&m.Map))
+		d.readsKeyspace = d.layout.Span() == 1 && m.Level >= store.LayoutLevel && !c.isStrict()
+		d.confirmer.beginBatch(c.server.config.Confirm != nil && m.Level >= store.StandaloneLevel && router.PrefersFollowers(&m.Map))
 	}
 	d.combines = d.layout.Span() == 1 && !d.logged
 	if d.partitions != d.layout.Count {
@@ -109,7 +109,7 @@ func (d *directReader) notePending(r *request) {
 // locateShortRead returns the partition of a command if it is a short read that may run now.
 func (c *conn) locateShortRead(cmd admitted) (partition int, ok bool) {
 	d, spec := &c.direct, cmd.spec
-	if !spec.shortRead || len(cmd.args) > kv.MaxShortOps || spec.UsesAnyKey(cmd.args) || d.partitions == 0 {
+	if !spec.shortRead || len(cmd.args) > store.MaxShortOps || spec.UsesAnyKey(cmd.args) || d.partitions == 0 {
 		return 0, false
 	}
 	if d.combines && !c.followsRedirects() && spec.Keys.First > 0 { // slots do not matter
@@ -258,7 +258,7 @@ func (c *conn) addShortRead(cmd admitted) bool {
 		d.commands = d.commands[:len(d.commands)-1]
 		return false
 	}
-	kv.SetDB(t.Ops, c.options.db)
+	store.SetDB(t.Ops, c.options.db)
 	d.read.Ops = append(ops, t.Ops...) // they are usually in place
 	return true
 }
@@ -270,7 +270,7 @@ func (c *conn) addFollowingReads() (end int) {
 	// CLIENT CACHING applies to one command.
 	for d.combines && !c.tracking.caching && len(d.commands) < maxCombinedReads {
 		next, nextEnd := c.admitAhead(end, room)
-		if nextEnd == 0 || len(d.read.Ops)+len(next.args) > kv.MaxShortOps {
+		if nextEnd == 0 || len(d.read.Ops)+len(next.args) > store.MaxShortOps {
 			break
 		}
 		if _, ok := c.locateShortRead(next); !ok || !c.addShortRead(next) {
@@ -282,7 +282,7 @@ func (c *conn) addFollowingReads() (end int) {
 }
 
 // renderShortRead appends the reply to a command, and counts it.
-func (c *conn) renderShortRead(r *shortRead, results []kv.Result) {
+func (c *conn) renderShortRead(r *shortRead, results []store.Result) {
 	d := &c.direct
 	begin := len(d.out.Buf)
 	r.translation.Render(&d.out, results)

@@ -3,8 +3,8 @@ package resp
 import (
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -13,9 +13,9 @@ import (
 // A keyspaceRead describes that operation for one command.
 type keyspaceRead struct {
 	// op reports false if the arguments need the normal route.
-	op func(args [][]byte, layout ring.Layout) (kv.Op, bool)
+	op func(args [][]byte, layout ring.Layout) (store.Op, bool)
 	// render reports false, and writes nothing, if the result is not the whole answer.
-	render func(w *reply.Writer, result *kv.Result, layout ring.Layout) bool
+	render func(w *reply.Writer, result *store.Result, layout ring.Layout) bool
 }
 
 // maxDirectKeys is the longest page of keys that is likely to fit into a short read.
@@ -23,15 +23,15 @@ const maxDirectKeys = 256
 
 var keyspaceReads = map[string]*keyspaceRead{
 	"dbsize": {
-		op: func([][]byte, ring.Layout) (kv.Op, bool) { return kv.Op{Kind: kv.Size}, true },
-		render: func(w *reply.Writer, result *kv.Result, _ ring.Layout) bool {
+		op: func([][]byte, ring.Layout) (store.Op, bool) { return store.Op{Kind: store.Size}, true },
+		render: func(w *reply.Writer, result *store.Result, _ ring.Layout) bool {
 			w.Integer(result.Number)
 			return true
 		},
 	},
 	"randomkey": {
-		op: func([][]byte, ring.Layout) (kv.Op, bool) { return kv.Op{Kind: kv.RandomKey}, true },
-		render: func(w *reply.Writer, result *kv.Result, _ ring.Layout) bool {
+		op: func([][]byte, ring.Layout) (store.Op, bool) { return store.Op{Kind: store.RandomKey}, true },
+		render: func(w *reply.Writer, result *store.Result, _ ring.Layout) bool {
 			w.Value(result.Value)
 			return true
 		},
@@ -40,36 +40,36 @@ var keyspaceReads = map[string]*keyspaceRead{
 	"scan": {op: directScanOp, render: renderDirectScan},
 }
 
-func directKeysOp(args [][]byte, _ ring.Layout) (kv.Op, bool) {
-	op := kv.Op{Kind: kv.Scan}
+func directKeysOp(args [][]byte, _ ring.Layout) (store.Op, bool) {
+	op := store.Op{Kind: store.Scan}
 	setPattern(&op, args[1])
 	return op, true
 }
 
-func renderDirectKeys(w *reply.Writer, result *kv.Result, _ ring.Layout) bool {
+func renderDirectKeys(w *reply.Writer, result *store.Result, _ ring.Layout) bool {
 	if result.Next == nil {
 		renderList(w, result.Keys)
 	}
 	return result.Next == nil
 }
 
-func directScanOp(args [][]byte, layout ring.Layout) (kv.Op, bool) {
-	op := kv.Op{Kind: kv.Scan, Limit: defaultScanCount}
+func directScanOp(args [][]byte, layout ring.Layout) (store.Op, bool) {
+	op := store.Op{Kind: store.Scan, Limit: defaultScanCount}
 	cursor, err := strconv.ParseUint(string(args[1]), 10, 64)
 	problem := parseScanOptions(&op, args[2:])
 	var partition int
-	partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
-	return op, err == nil && problem == "" && partition == 0 && op.End == nil && op.Limit <= kv.MaxScanKeys
+	partition, op.Cursor = store.ParseLayoutCursor(cursor, layout)
+	return op, err == nil && problem == "" && partition == 0 && op.End == nil && op.Limit <= store.MaxScanKeys
 }
 
-func renderDirectScan(w *reply.Writer, result *kv.Result, layout ring.Layout) bool {
+func renderDirectScan(w *reply.Writer, result *store.Result, layout ring.Layout) bool {
 	switch {
 	case result.Next == nil:
 		renderPage(w, 0, result.Keys)
 	case result.ExtraKeys() > 0:
 		return false
 	default:
-		renderPage(w, kv.LayoutCursor(layout, 0, result.Next), result.Keys)
+		renderPage(w, store.LayoutCursor(layout, 0, result.Next), result.Keys)
 	}
 	return true
 }
@@ -82,7 +82,7 @@ func (c *conn) readKeyspaceDirectly(cmd admitted) bool {
 	}
 	op, ok := read.op(cmd.args, d.layout)
 	maxKeys := c.server.config.Scale.Count(maxDirectKeys)
-	if op.Kind == kv.Scan && op.Limit == 0 {
+	if op.Kind == store.Scan && op.Limit == 0 {
 		op.Limit = maxKeys
 	}
 	if !ok || op.Limit > maxKeys || !c.beginDirectRead(0) {

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A leased is a fake store that also answers direct reads. It runs other calls in order but with a delay, so a direct
@@ -59,13 +59,13 @@ func (l *leased) readDirect(partition int, r *router.DirectRead) bool {
 
 // The key b is in partition 0, which node 1 leads, and a is in partition 3.
 func TestWhichReadsAreDirect(t *testing.T) {
-	long := strings.Repeat("v", kv.MaxShortBytes+1)
+	long := strings.Repeat("v", store.MaxShortBytes+1)
 	for _, test := range []struct {
 		name, commands, want string
 		direct               uint64
 	}{
 		{"strings", "GET a|MGET b {b}x|STRLEN a|EXISTS b", "$1|1|*2|$1|2|$-1|:1|:1", 4},
-		{"collections", "HGET h f|HGETALL h|LLEN h", "$1|3|*2|$1|f|$1|3|-" + kv.ErrorText(kv.WrongType), 3},
+		{"collections", "HGET h f|HGETALL h|LLEN h", "$1|3|*2|$1|f|$1|3|-" + store.ErrorText(store.WrongType), 3},
 		{"between other commands", "GET a|PING|GET b|ECHO x|GET a", "$1|1|+PONG|$1|2|$1|x|$1|1", 3},
 		{"behind a write to the partition", "INCR a|GET a|GET {a}x", ":2|$1|2|$-1", 0},
 		{"behind a write to another partition", "INCR a|GET b", ":2|$1|2", 0},

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -19,7 +19,7 @@ import (
 type fake struct {
 	mu     sync.Mutex
 	nodes  wire.ClusterMap
-	stores []*kv.Store
+	stores []*store.Store
 	stamp  uint64
 	parked []*router.Call // blocked calls, which never time out
 
@@ -31,15 +31,15 @@ type fake struct {
 	batches []int
 }
 
-func newFake() *fake { return newFakeAt(kv.Level) }
+func newFake() *fake { return newFakeAt(store.Level) }
 
 func newFakeAt(level uint64) *fake {
 	f := &fake{nodes: testMap(), stamp: 1}
 	f.nodes.Level = level
 	for range f.nodes.Owners {
-		store := kv.New()
-		store.Apply(f.stamp, kv.RaiseCommand(level))
-		f.stores = append(f.stores, store)
+		state := store.New()
+		state.Apply(f.stamp, store.RaiseCommand(level))
+		f.stores = append(f.stores, state)
 	}
 	return f
 }
@@ -87,7 +87,7 @@ func (f *fake) Submit(calls []*router.Call) {
 
 // park retries the blocked calls, adds the new calls that have to block, and returns all calls that have finished.
 func (f *fake) park(calls []*router.Call) (done []*router.Call) {
-	waits := func(c *router.Call) bool { return c.Block && c.Err == nil && c.Results[0].Code == kv.Absent }
+	waits := func(c *router.Call) bool { return c.Block && c.Err == nil && c.Results[0].Code == store.Absent }
 	f.parked = slices.DeleteFunc(f.parked, func(c *router.Call) bool {
 		f.run(c)
 		if !waits(c) {
@@ -129,7 +129,7 @@ func (f *fake) run(c *router.Call) {
 			return
 		}
 	}
-	command := kv.Command{Ops: c.Ops, Large: true, Scripts: kv.ScriptTexts(c.Ops, true)}
+	command := store.Command{Ops: c.Ops, Large: true, Scripts: store.ScriptTexts(c.Ops, true)}
 	if command.Level() > f.nodes.Level {
 		c.Err = &router.Error{Code: router.Unavailable, Err: router.ErrNotUpgraded}
 		return
@@ -138,21 +138,21 @@ func (f *fake) run(c *router.Call) {
 	if p := f.partitionOf(c); p != router.Everywhere {
 		reply = f.apply(p, command)
 	} else if kvRefusal(command) == nil {
-		program := kv.NewProgram(len(f.stores), f, func(int) {})
+		program := store.NewProgram(len(f.stores), f, func(int) {})
 		program.BeginCall(&command, f.stamp)
 		program.RunPart(c.Ops)
 		reply = program.EndCall(len(c.Ops), true)
 	}
-	decoded, err := kv.DecodeReply(reply)
-	if err != nil || decoded.Verdict != kv.Applied {
+	decoded, err := store.DecodeReply(reply)
+	if err != nil || decoded.Verdict != store.Applied {
 		c.Err = &router.Error{Code: router.Invalid, Op: "call", Err: kvRefusal(command)}
 		return
 	}
 	c.Results = decoded.Results
 }
 
-func kvRefusal(c kv.Command) error {
-	c.Session = kv.Session{ID: 1, Serial: 1}
+func kvRefusal(c store.Command) error {
+	c.Session = store.Session{ID: 1, Serial: 1}
 	return c.Validate()
 }
 
@@ -171,20 +171,20 @@ func (f *fake) partitionOf(c *router.Call) int {
 	return p
 }
 
-func (f *fake) apply(partition int, command kv.Command) (reply []byte) {
+func (f *fake) apply(partition int, command store.Command) (reply []byte) {
 	f.stamp++
 	if !command.IsWrite() {
 		return f.stores[partition].Read(command.AppendTo(nil))
 	}
-	command.Session = kv.Session{ID: 1, Serial: f.stamp, Acked: f.stamp - 1}
+	command.Session = store.Session{ID: 1, Serial: f.stamp, Acked: f.stamp - 1}
 	return f.stores[partition].Apply(f.stamp, command.AppendTo(nil))
 }
 
-// Run implements [kv.Participants]. Without rounds, nothing is undone and no value moves between partitions.
-func (f *fake) Run(partition int, o *kv.Op, _ kv.Need) kv.Result {
-	reply, err := kv.DecodeReply(f.apply(partition, kv.Command{Ops: []kv.Op{*o}, Large: true}))
-	if err != nil || reply.Verdict != kv.Applied {
-		return kv.Result{Code: kv.Internal}
+// Run implements [store.Participants]. Without rounds, nothing is undone and no value moves between partitions.
+func (f *fake) Run(partition int, o *store.Op, _ store.Need) store.Result {
+	reply, err := store.DecodeReply(f.apply(partition, store.Command{Ops: []store.Op{*o}, Large: true}))
+	if err != nil || reply.Verdict != store.Applied {
+		return store.Result{Code: store.Internal}
 	}
 	return reply.Results[0]
 }

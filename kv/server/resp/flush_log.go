@@ -3,9 +3,9 @@ package resp
 import (
 	"errors"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/flushlog"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A flush is logged when its calls end, and not when its reply is written, because the client may have left by then or
@@ -41,11 +41,11 @@ func (c *conn) logFlushes(caller *user, call *router.Call, err error) {
 		return
 	}
 	sender.Applied(call.Ops, call.Results)
-	if c.server.config.Store.Map().Level >= kv.AvailabilityLevel {
+	if c.server.config.Store.Map().Level >= store.AvailabilityLevel {
 		return
 	}
 	for i := range call.Results { // stores do not report the flushes of scripts yet
-		if op := &call.Ops[i]; op.IsScript() && call.Results[i].Code == kv.OK {
+		if op := &call.Ops[i]; op.IsScript() && call.Results[i].Code == store.OK {
 			sender.Suspect(op)
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // flushLines returns the lines of the log so far, without the parts that are equal or random in all tests.
@@ -34,13 +34,13 @@ func TestFlushesAreLogged(t *testing.T) {
 		failure        router.Code // of all calls, unless zero
 	}{
 		{commands: "FLUSHALL", want: all},
-		{commands: "FLUSHALL", level: kv.KeyspaceLevel - 1, want: all},
+		{commands: "FLUSHALL", level: store.KeyspaceLevel - 1, want: all},
 		{commands: "CLIENT SETNAME job;SELECT 3;FLUSHDB ASYNC", want: "flushed keys FLUSHDB db=3 name=job"},
 		{commands: "CLIENT REPLY OFF;FLUSHALL", want: all},
 		{commands: "FLUSHALL junk"},
 		{commands: "FLUSHALL", failure: router.Unavailable},
 		{commands: "FLUSHALL", failure: router.Unknown, want: perhaps + "FLUSHALL db=all"},
-		{commands: "FLUSHDB", level: kv.KeyspaceLevel - 1, failure: router.Unknown, want: perhaps + "FLUSHDB db=0"},
+		{commands: "FLUSHDB", level: store.KeyspaceLevel - 1, failure: router.Unknown, want: perhaps + "FLUSHDB db=0"},
 
 		{commands: "MULTI;SELECT 2;FLUSHDB;SET a 1;FLUSHALL;EXEC", want: "flushed keys FLUSHDB db=2; " + all},
 		{commands: "MULTI;FLUSHALL;EXEC", failure: router.Unknown, want: perhaps + "FLUSHALL db=all"},
@@ -58,16 +58,16 @@ func TestFlushesAreLogged(t *testing.T) {
 		{commands: "WATCH a;SET a 1;MULTI;" + script + ";EXEC"},
 		{commands: script, failure: router.Unknown, want: perhaps + "EVAL db=0"},
 		{commands: `EVAL "redis.call('set', 'a', 1)" 0`, failure: router.Unknown},
-		{commands: script, level: kv.AvailabilityLevel - 1, want: perhaps + "EVAL db=0"},
+		{commands: script, level: store.AvailabilityLevel - 1, want: perhaps + "EVAL db=0"},
 	} {
-		store, log := newFake(), make(lines, 10)
+		backend, log := newFake(), make(lines, 10)
 		if c.level != 0 {
-			store = newFakeAt(c.level)
+			backend = newFakeAt(c.level)
 		}
 		if c.failure != 0 {
-			store.verdict = func(call *router.Call) error { return router.NewError(call, c.failure, errors.New("test")) }
+			backend.verdict = func(call *router.Call) error { return router.NewError(call, c.failure, errors.New("test")) }
 		}
-		_, address := start(t, Config{Store: store, Log: slog.New(slog.NewTextHandler(log, nil))})
+		_, address := start(t, Config{Store: backend, Log: slog.New(slog.NewTextHandler(log, nil))})
 		replies := servertest.Exchange(t, address, strings.ReplaceAll(c.commands, ";", "\r\n")+"\r\n")
 		if got := flushLines(log); got != c.want {
 			t.Errorf("%+v: logged %q; the replies are %q", c, got, replies)
@@ -77,9 +77,9 @@ func TestFlushesAreLogged(t *testing.T) {
 
 func TestFlushIsLoggedAfterItsConnectionHasEnded(t *testing.T) {
 	for _, commands := range []string{"FLUSHALL\r\n", "MULTI\r\nFLUSHALL\r\nEXEC\r\n"} {
-		store, log, held := newFake(), make(lines, 10), make(chan []*router.Call, 1)
-		store.late = func(calls []*router.Call) { held <- calls }
-		s, address := start(t, Config{Store: store, Log: slog.New(slog.NewTextHandler(log, nil))})
+		backend, log, held := newFake(), make(lines, 10), make(chan []*router.Call, 1)
+		backend.late = func(calls []*router.Call) { held <- calls }
+		s, address := start(t, Config{Store: backend, Log: slog.New(slog.NewTextHandler(log, nil))})
 		servertest.Dial(t, address).SendRaw(commands)
 		calls := <-held
 		everyone := func(*conn) bool { return true }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/level"
@@ -14,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -50,10 +50,10 @@ func functionCommands() []*command {
 
 // requireFunctions reports whether the cluster has functions, and otherwise fails the request.
 func (r *request) requireFunctions() bool {
-	if r.conn.awaitLevel(kv.FidelityLevel) {
+	if r.conn.awaitLevel(store.FidelityLevel) {
 		return true
 	}
-	r.failUnsupported(fmt.Sprintf("ERR functions need feature level %d: %s", kv.FidelityLevel, level.Remedy))
+	r.failUnsupported(fmt.Sprintf("ERR functions need feature level %d: %s", store.FidelityLevel, level.Remedy))
 	return false
 }
 
@@ -84,7 +84,7 @@ func (r *request) changeLibraries(change functions.Change) {
 		change.Room = libraryroom.Survey(context.Background(), m.Map, config.Directory)
 	}
 	r.slow, r.call.Partition = true, router.Everywhere
-	r.op[0] = kv.ChangeLibrariesOp(change)
+	r.op[0] = store.ChangeLibrariesOp(change)
 	r.replyWithAll(r.op[:], func(w *reply.Writer, r *request) {
 		if result := r.result(); len(result.Value) > 0 {
 			w.Raw(result.Value)
@@ -166,7 +166,9 @@ func functionRestore(r *request) {
 }
 
 // mayHaveLibraries reports false if the cluster is below the level of functions. It does not wait for that level.
-func (c *conn) mayHaveLibraries() bool { return c.server.config.Store.Map().Level >= kv.FidelityLevel }
+func (c *conn) mayHaveLibraries() bool {
+	return c.server.config.Store.Map().Level >= store.FidelityLevel
+}
 
 // describeLibraries answers a request with a description of the cluster's libraries.
 func (r *request) describeLibraries(describe func(*functions.Set, *reply.Writer)) {
@@ -174,11 +176,11 @@ func (r *request) describeLibraries(describe func(*functions.Set, *reply.Writer)
 		describe(&functions.Set{}, &r.out)
 		return
 	}
-	r.op[0], r.slow = kv.GetLibrariesOp(true), true
+	r.op[0], r.slow = store.GetLibrariesOp(true), true
 	r.replyWithAll(r.op[:], func(w *reply.Writer, r *request) {
 		result := r.result()
 		switch libraries, err := functions.Decode(result.EncodedLibraries(), &functions.Set{}); {
-		case result.Code != kv.OK:
+		case result.Code != store.OK:
 			w.Error(result.ErrorText())
 		case err != nil:
 			w.Error("ERR " + err.Error())
@@ -212,7 +214,7 @@ func functionList(r *request) {
 			pattern, hasPattern = bytes.Clone(r.args[i]), true
 		}
 	}
-	if problem := checkLengths("pattern", [][]byte{pattern}, kv.MaxPatternBytes); problem != "" {
+	if problem := checkLengths("pattern", [][]byte{pattern}, store.MaxPatternBytes); problem != "" {
 		r.fail(problem)
 		return
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func goRedis(t *testing.T, address string, protocol int) *redis.Client {
@@ -108,7 +108,7 @@ func TestGoRedisRepeatsNothingThatMayHaveHappened(t *testing.T) {
 		{router.Invalid, 1},
 	} {
 		f := newFake()
-		f.verdict = failing(kv.Add, row.code)
+		f.verdict = failing(store.Add, row.code)
 		_, address := start(t, Config{Store: f})
 		err := goRedis(t, address, 3).Incr(t.Context(), "n").Err()
 		var text redis.Error
@@ -120,7 +120,7 @@ func TestGoRedisRepeatsNothingThatMayHaveHappened(t *testing.T) {
 
 func TestGoRedisDoesNotRepeatAPipelineWhoseFirstCommandFailed(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Put, router.Unavailable)
+	f.verdict = failing(store.Put, router.Unavailable)
 	_, address := start(t, Config{Store: f})
 	commands, _ := goRedis(t, address, 3).Pipelined(t.Context(), func(p redis.Pipeliner) error {
 		p.Set(t.Context(), "k", "v", 0)

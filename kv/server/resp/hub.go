@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A hubConn is a connection's handle at the hub: see [pubsub.Conn].
@@ -69,12 +69,12 @@ func (c *conn) openHub(feature string) (problem string) {
 	case c.hub != nil:
 	case config.PubSub == nil:
 		return "ERR " + feature + " is not enabled on this server"
-	case c.awaitLevel(kv.ApplicationLevel) || config.Store.Map().Partitions() == 0:
+	case c.awaitLevel(store.ApplicationLevel) || config.Store.Map().Partitions() == 0:
 		c.hub = config.openHub(receiver{conn: c, hadSlots: c.isStrict() && c.hasSlots()})
 	case router.MaySpan(config.Store.Map()):
 		return c.hubProblem(errNewCluster)
 	default:
-		return fmt.Sprintf("ERR %s needs feature level %d: %s", feature, kv.ApplicationLevel, level.Remedy)
+		return fmt.Sprintf("ERR %s needs feature level %d: %s", feature, store.ApplicationLevel, level.Remedy)
 	}
 	return ""
 }

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -25,7 +25,7 @@ func dbsize(r *request) {
 		r.countShard(m, s)
 		return
 	}
-	r.runEverywhere(kv.Op{Kind: kv.Size, DB: r.db}, renderSize)
+	r.runEverywhere(store.Op{Kind: store.Size, DB: r.db}, renderSize)
 }
 
 func renderSize(w *reply.Writer, r *request) {
@@ -34,11 +34,11 @@ func renderSize(w *reply.Writer, r *request) {
 }
 
 // runEverywhere answers the request with the result of an operation on all partitions together. Below
-// [kv.KeyspaceLevel] there is a call for each partition.
-func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) {
-	m, mustBeAtomic := r.conn.server.config.Store.Map(), r.conn.tx != nil || op.Kind == kv.Swap
+// [store.KeyspaceLevel] there is a call for each partition.
+func (r *request) runEverywhere(op store.Op, render func(*reply.Writer, *request)) {
+	m, mustBeAtomic := r.conn.server.config.Store.Map(), r.conn.tx != nil || op.Kind == store.Swap
 	r.op[0] = op
-	if m.Level >= kv.KeyspaceLevel || (mustBeAtomic && router.MaySpan(m)) {
+	if m.Level >= store.KeyspaceLevel || (mustBeAtomic && router.MaySpan(m)) {
 		r.call.Partition = router.Everywhere
 		r.replyWithAll(r.op[:], render)
 	} else {
@@ -47,7 +47,7 @@ func (r *request) runEverywhere(op kv.Op, render func(*reply.Writer, *request)) 
 }
 
 // askPartitions answers the request with the results of an operation in each of some partitions.
-func (r *request) askPartitions(partitions []int, op kv.Op, render func(*reply.Writer, *request)) {
+func (r *request) askPartitions(partitions []int, op store.Op, render func(*reply.Writer, *request)) {
 	if len(partitions) == 0 {
 		r.failWithoutMap()
 		return
@@ -74,7 +74,7 @@ func flush(r *request) {
 		r.fail(redis.SyntaxError)
 		return
 	}
-	r.runEverywhere(kv.Op{Kind: kv.Clear, DB: r.db, OnlyDB: r.spec.Name == "flushdb"}, renderOK)
+	r.runEverywhere(store.Op{Kind: store.Clear, DB: r.db, OnlyDB: r.spec.Name == "flushdb"}, renderOK)
 	r.watchFlushes()
 }
 
@@ -93,10 +93,10 @@ func randomKey(r *request) {
 	case m.Partitions() == 0:
 		r.failWithoutMap()
 	case s != nil:
-		r.askPartitions(s.countedPartitions(m), kv.Op{Kind: kv.RandomKey, DB: r.db}, renderRandomKey)
+		r.askPartitions(s.countedPartitions(m), store.Op{Kind: store.RandomKey, DB: r.db}, renderRandomKey)
 	default:
 		r.call.Partition = router.Everywhere
-		r.replyWith(kv.Op{Kind: kv.RandomKey}, func(w *reply.Writer, r *request) { w.Value(r.result().Value) })
+		r.replyWith(store.Op{Kind: store.RandomKey}, func(w *reply.Writer, r *request) { w.Value(r.result().Value) })
 	}
 }
 
@@ -114,7 +114,7 @@ func scanKeys(r *request) {
 		r.fail("ERR invalid cursor")
 		return
 	}
-	op := kv.Op{Kind: kv.Scan, Limit: defaultScanCount}
+	op := store.Op{Kind: store.Scan, Limit: defaultScanCount}
 	if problem := parseScanOptions(&op, r.args[2:]); problem != "" {
 		r.fail(problem)
 		return
@@ -122,7 +122,7 @@ func scanKeys(r *request) {
 	switch m := r.conn.server.config.Store.Map(); {
 	case m.Partitions() == 0:
 		r.failWithoutMap()
-	case m.Level < kv.TypesLevel && op.Type != "" && op.Type != "string": // stores would ignore the type
+	case m.Level < store.TypesLevel && op.Type != "" && op.Type != "string": // stores would ignore the type
 		renderPage(&r.out, 0, nil)
 	default:
 		op.DB = r.db
@@ -137,31 +137,31 @@ const maxScanPages = 64
 
 // scanPages replies with the keys from a cursor on. It stops early if a partition has used up its budget of work. If the
 // first page asks for extra keys, it reads them as far as the reply has memory.
-func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout, own shard) {
+func (r *request) scanPages(op store.Op, cursor uint64, layout ring.Layout, own shard) {
 	s, count := r.conn.server, op.Limit
 	var list keyList
 	extraKeys := 0
 	// Programs give a COUNT above their number of keys, and expect all matches in one reply. A page of long keys ends early, so
 	// each page is assumed to be only half full.
-	isLong, unvisited := count > kv.MaxScanKeys, count
+	isLong, unvisited := count > store.MaxScanKeys, count
 	for page := 0; page < maxScanPages || extraKeys > 0 || isLong; page++ {
 		call := &router.Call{Linearizable: r.conn.tracksReads()}
-		op.Key, op.Limit = s.cursors.get(cursor), min(count-list.count, kv.MaxScanKeys)
+		op.Key, op.Limit = s.cursors.get(cursor), min(count-list.count, store.MaxScanKeys)
 		if extraKeys > 0 {
-			op.Limit = min(extraKeys, kv.MaxScanKeys)
+			op.Limit = min(extraKeys, store.MaxScanKeys)
 		}
 		if cursor != 0 || op.End == nil { // every layout places the empty key in the first partition
-			call.Partition, op.Cursor = kv.ParseLayoutCursor(cursor, layout)
+			call.Partition, op.Cursor = store.ParseLayoutCursor(cursor, layout)
 			call.Assumes = layout.Number + 1
 		}
-		if op.Cursor == 0 && call.Partition != kv.AllPartitions {
+		if op.Cursor == 0 && call.Partition != store.AllPartitions {
 			call.Partition = own.nextPartition(layout, call.Partition)
 		}
 		if call.Partition == layout.Count {
 			cursor = 0
 			break
 		}
-		call.Ops = []kv.Op{op}
+		call.Ops = []store.Op{op}
 		if !r.conn.awaitPage(call, layout, own) {
 			return
 		}
@@ -173,8 +173,8 @@ func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout, own sha
 			break
 		}
 		result := &call.Results[0]
-		if kv.ScanMustRestart(layout, call.Partition, op.Cursor, result) {
-			cursor = kv.LayoutCursor(layout, kv.AllPartitions, nil)
+		if store.ScanMustRestart(layout, call.Partition, op.Cursor, result) {
+			cursor = store.LayoutCursor(layout, store.AllPartitions, nil)
 			break
 		}
 		list.add(own.filter(result.Keys))
@@ -189,13 +189,13 @@ func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout, own sha
 		}
 		isComplete := extraKeys <= 0 && (result.Next != nil || list.count >= count)
 		if result.Next != nil {
-			unvisited -= kv.MaxScanKeys / 2
+			unvisited -= store.MaxScanKeys / 2
 		}
 		if isLong && extraKeys <= 0 {
 			isComplete = unvisited <= 0 || list.count >= count || !list.reserveMore(r.conn)
 		}
-		lacksMemory := list.bytes > kv.MaxScanBytes && !list.reserveMore(r.conn) // the pages of many partitions add up
-		if cursor == 0 || result.Code != kv.OK || isComplete || lacksMemory {
+		lacksMemory := list.bytes > store.MaxScanBytes && !list.reserveMore(r.conn) // the pages of many partitions add up
+		if cursor == 0 || result.Code != store.OK || isComplete || lacksMemory {
 			break
 		}
 	}
@@ -204,14 +204,14 @@ func (r *request) scanPages(op kv.Op, cursor uint64, layout ring.Layout, own sha
 
 // setPattern limits a scan to the keys that match. An empty pattern matches only the empty key. A store treats it as no
 // pattern, so the scan is made to end after that key.
-func setPattern(op *kv.Op, pattern []byte) {
+func setPattern(op *store.Op, pattern []byte) {
 	op.Match, op.End = pattern, nil
 	if len(pattern) == 0 {
 		op.End = []byte{0}
 	}
 }
 
-func parseScanOptions(op *kv.Op, args [][]byte) (problem string) {
+func parseScanOptions(op *store.Op, args [][]byte) (problem string) {
 	for ; len(args) > 0; args = args[2:] {
 		if len(args) == 1 {
 			return redis.SyntaxError
@@ -244,7 +244,7 @@ func (s *Server) nextCursor(page *router.Call, layout ring.Layout) uint64 {
 	partition, next := page.Partition, page.Results[0].Next
 	switch {
 	case next != nil:
-	case partition == kv.AllPartitions:
+	case partition == store.AllPartitions:
 		partition = layout.Count
 	default:
 		partition++
@@ -252,8 +252,8 @@ func (s *Server) nextCursor(page *router.Call, layout ring.Layout) uint64 {
 	var cursor uint64
 	m, onlyEmptyKey := s.config.Store.Map(), page.Ops[0].End != nil // that key is in the first partition
 	if partition < layout.Count && !onlyEmptyKey {
-		cursor = kv.LayoutCursor(layout, partition, next)
-		if m.Level < kv.LargeLevel {
+		cursor = store.LayoutCursor(layout, partition, next)
+		if m.Level < store.LargeLevel {
 			s.cursors.put(cursor, next)
 		}
 	}
@@ -293,7 +293,7 @@ func listKeys(r *request) {
 		r.failWithoutMap()
 		return
 	}
-	op := kv.Op{Kind: kv.Scan, DB: r.db}
+	op := store.Op{Kind: store.Scan, DB: r.db}
 	setPattern(&op, r.args[1])
 	var list keyList
 	if problem := list.collect(r, op, m.Placement(), r.conn.shard(m)); problem != "" {
@@ -321,12 +321,12 @@ type keyList struct {
 
 // collect scans a shard's partitions to their ends, or returns the error reply. Meanwhile a long list takes its memory
 // as a long command does.
-func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout, own shard) (problem string) {
+func (l *keyList) collect(r *request, op store.Op, layout ring.Layout, own shard) (problem string) {
 	c := r.conn
-	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.Pool/(40*kv.MaxScanBytes), 2))
+	pagesInFlight := min(c.server.sizes.keysPagesInFlight, max(c.server.memory.Pool/(40*store.MaxScanBytes), 2))
 	scan := func(partition int, from []byte) *router.Call {
 		op.Key = from
-		return &router.Call{Ops: []kv.Op{op}, Partition: partition, Assumes: layout.Number + 1}
+		return &router.Call{Ops: []store.Op{op}, Partition: partition, Assumes: layout.Number + 1}
 	}
 	var calls []*router.Call
 	unread, partitions := own.nextPartition(layout, 0), layout.Count
@@ -343,7 +343,7 @@ func (l *keyList) collect(r *request, op kv.Op, layout ring.Layout, own shard) (
 		if !c.awaitAll(calls) {
 			return "ERR the connection is closed"
 		}
-		if slices.ContainsFunc(calls, func(call *router.Call) bool { return call.Err == nil && call.Results[0].Code == kv.Elsewhere }) {
+		if slices.ContainsFunc(calls, func(call *router.Call) bool { return call.Err == nil && call.Results[0].Code == store.Elsewhere }) {
 			scanTogether()
 			continue
 		}

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -17,8 +17,8 @@ import (
 func (f *fake) reload(t *testing.T) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for i, store := range f.stores {
-		snapshot, loader := store.Snapshot(), store.Loader()
+	for i, state := range f.stores {
+		snapshot, loader := state.Snapshot(), state.Loader()
 		for more := true; more; {
 			var piece []byte
 			piece, more = snapshot.Next(1 << 20)
@@ -64,7 +64,7 @@ func TestScanContinuesAnywhere(t *testing.T) {
 				}
 				for key := range seen {
 					p := ring.Partition(ring.Slot([]byte(key)), len(f.stores))
-					if c.deletes && page%8 == 0 && kv.ScanCursor(p, len(f.stores), []byte(key)) == n {
+					if c.deletes && page%8 == 0 && store.ScanCursor(p, len(f.stores), []byte(key)) == n {
 						nodes[0].Expect("DEL "+key, ":1\r\n")
 						delete(seen, key)
 					}
@@ -87,7 +87,7 @@ func TestScanContinuesAnywhere(t *testing.T) {
 
 func TestScanWithLeadersOfOlderRelease(t *testing.T) {
 	f := newFake()
-	f.nodes.Level = kv.TypesLevel
+	f.nodes.Level = store.TypesLevel
 	f.verdict = func(c *router.Call) error { c.Ops[0].Cursor = 0; return nil }
 	_, address := start(t, Config{Store: f})
 	c := servertest.Dial(t, address)
@@ -107,16 +107,16 @@ func TestCursorKeysAreBounded(t *testing.T) {
 	if c.get(0) != nil || c.get(1) == nil {
 		t.Error("it must forget the oldest cursor, and no other")
 	}
-	for i := range uint64(2 * maxCursorBytes / kv.MaxKeyBytes) {
-		c.put(2*maxCursors+i, make([]byte, kv.MaxKeyBytes))
+	for i := range uint64(2 * maxCursorBytes / store.MaxKeyBytes) {
+		c.put(2*maxCursors+i, make([]byte, store.MaxKeyBytes))
 	}
-	if len(c.keys) > maxCursorBytes/kv.MaxKeyBytes {
+	if len(c.keys) > maxCursorBytes/store.MaxKeyBytes {
 		t.Errorf("%d long keys are kept", len(c.keys))
 	}
 }
 
 func TestKeysPagesThroughPartitions(t *testing.T) {
-	const keys = 5 * kv.MaxScanKeys
+	const keys = 5 * store.MaxScanKeys
 	_, address := start(t, Config{})
 	var many strings.Builder
 	for i := range keys {
@@ -136,7 +136,7 @@ func TestKeysPagesThroughPartitions(t *testing.T) {
 
 func TestAScanOfManyPartitionsStopsAtItsMemory(t *testing.T) {
 	const keysPerPage = 48 // stands for the short pages of many partitions
-	f, key := newFake(), make([]byte, kv.MaxKeyBytes)
+	f, key := newFake(), make([]byte, store.MaxKeyBytes)
 	f.late = func(calls []*router.Call) {
 		for _, c := range calls {
 			c.Results[0].Keys = slices.Repeat([][]byte{key}, keysPerPage)
@@ -151,7 +151,7 @@ func TestAScanOfManyPartitionsStopsAtItsMemory(t *testing.T) {
 }
 
 func TestKeysLimit(t *testing.T) {
-	f, key := newFake(), make([]byte, kv.MaxKeyBytes)
+	f, key := newFake(), make([]byte, store.MaxKeyBytes)
 	f.late = func(calls []*router.Call) { // makes each partition return keys forever
 		for _, c := range calls {
 			c.Results[0].Next = key

@@ -1,9 +1,9 @@
 package resp
 
 import (
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
@@ -103,5 +103,5 @@ func scaledSizes(s scale.Percent) sizes {
 
 // argumentsBytes returns the memory overhead of n arguments while they are in flight.
 func (z *sizes) argumentsBytes(n int) int {
-	return min(n, kv.MaxOps)*z.argumentBytes + max(n-kv.MaxOps, 0)*parser.ArgumentBytes
+	return min(n, store.MaxOps)*z.argumentBytes + max(n-store.MaxOps, 0)*parser.ArgumentBytes
 }

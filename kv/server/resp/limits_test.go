@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // half is a value that takes half of the window of [narrow].
@@ -192,7 +192,7 @@ func TestHeavyWritesTakeTurns(t *testing.T) {
 	held := make(chan []*router.Call, pool)
 	f.mu.Lock()
 	f.late = func(calls []*router.Call) {
-		if calls[0].Ops[0].Kind == kv.Do {
+		if calls[0].Ops[0].Kind == store.Do {
 			held <- calls
 		} else {
 			finish(calls)

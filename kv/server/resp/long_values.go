@@ -5,10 +5,10 @@ import (
 	"errors"
 	"net"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A long value is one that a store returns only in parts. The replyWriter assembles it if it is no longer than a command, because a
@@ -22,7 +22,7 @@ func (r *request) isLong() bool {
 		return false
 	}
 	code := r.result().Code
-	return code == kv.OnlyRanges || code == kv.TooLarge
+	return code == store.OnlyRanges || code == store.TooLarge
 }
 
 // encodeLongValue encodes a long value as it was at one moment, or an error. The encoder must be empty. It reports false if it has
@@ -71,7 +71,7 @@ func (w *replyWriter) readLongValue(r *request, from, to, size int64) ([]byte, e
 		if err != nil {
 			return nil, err
 		}
-		if part.Code != kv.OK || part.Version != r.result().Version || w.queue.broken.Load() {
+		if part.Code != store.OK || part.Version != r.result().Version || w.queue.broken.Load() {
 			return nil, errChanged
 		}
 		value.Buf = append(value.Buf, part.Value...)
@@ -80,8 +80,8 @@ func (w *replyWriter) readLongValue(r *request, from, to, size int64) ([]byte, e
 }
 
 // byteRange returns the range that op reads from a value of size bytes.
-func byteRange(op *kv.Op, size int64) (from, to int64) {
-	if op.Kind == kv.Get {
+func byteRange(op *store.Op, size int64) (from, to int64) {
+	if op.Kind == store.Get {
 		return 0, size
 	}
 	at := func(position int64) int64 {
@@ -98,10 +98,10 @@ func byteRange(op *kv.Op, size int64) (from, to int64) {
 }
 
 // readPart reads one part of the value that an operation names, and waits for it.
-func (w *replyWriter) readPart(whole *kv.Op, from, to int64) (kv.Result, error) {
+func (w *replyWriter) readPart(whole *store.Op, from, to int64) (store.Result, error) {
 	done := make(chan struct{})
 	call := &router.Call{
-		Ops:     []kv.Op{{Kind: kv.Range, DB: whole.DB, Key: whole.Key, Offset: from, Until: to}},
+		Ops:     []store.Op{{Kind: store.Range, DB: whole.DB, Key: whole.Key, Offset: from, Until: to}},
 		Session: w.session,
 		Done:    func(*router.Call) { close(done) },
 	}
@@ -109,10 +109,10 @@ func (w *replyWriter) readPart(whole *kv.Op, from, to int64) (kv.Result, error) 
 	select {
 	case <-done:
 	case <-w.queue.abandoned: // the store of a failed node never answers
-		return kv.Result{}, net.ErrClosed
+		return store.Result{}, net.ErrClosed
 	}
 	if call.Err != nil {
-		return kv.Result{}, call.Err
+		return store.Result{}, call.Err
 	}
 	return call.Results[0], nil
 }

@@ -14,9 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -68,16 +68,16 @@ func (m *modelStore) Submit(calls []*router.Call) {
 }
 
 func (m *modelStore) run(c *router.Call) {
-	results, bytes := make([]kv.Result, len(c.Ops)), 0
+	results, bytes := make([]store.Result, len(c.Ops)), 0
 	for i, op := range c.Ops {
-		if op.Kind == kv.Get {
+		if op.Kind == store.Get {
 			var size int
 			_, _ = fmt.Sscan(string(op.Key), &size)
-			results[i], bytes = kv.Result{Value: zeros()[:size], Version: 1}, bytes+size
+			results[i], bytes = store.Result{Value: zeros()[:size], Version: 1}, bytes+size
 		}
-		results[i].Code = kv.OK
+		results[i].Code = store.OK
 	}
-	outgrowsSeries := c.Series && bytes > max(c.ReplyBytes, kv.MaxValueBytes)
+	outgrowsSeries := c.Series && bytes > max(c.ReplyBytes, store.MaxValueBytes)
 	if c.NeedsRoom != nil && (c.Unreserved || outgrowsSeries || bytes > c.ReplyBytes+c.SpareBytes()/16) {
 		resumed := make(chan []*router.Call, 1)
 		m.mu.Lock()
@@ -217,8 +217,8 @@ type model struct {
 }
 
 func newModel(t *testing.T) *model {
-	store := newModelStore()
-	return &model{T: t, server: New(Config{Store: store, MemoryBudget: tinyBudget, resume: store.resume, divide: store.divide})}
+	backend := newModelStore()
+	return &model{T: t, server: New(Config{Store: backend, MemoryBudget: tinyBudget, resume: backend.resume, divide: backend.divide})}
 }
 
 func (m *model) connect() *modelClient {

@@ -8,9 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/category"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A monitorList holds the connections that have sent MONITOR. It is safe for concurrent use.
@@ -84,11 +84,11 @@ func (c *conn) showToMonitors(spec *command, args [][]byte) {
 
 // monitorsScripts reports whether scripts should list their calls.
 func (s *Server) monitorsScripts() bool {
-	return len(s.monitors.all()) > 0 && s.config.Store.Map().Level >= kv.StandaloneLevel
+	return len(s.monitors.all()) > 0 && s.config.Store.Map().Level >= store.StandaloneLevel
 }
 
 // showCalls reports the commands that a finished script has called.
-func (l *monitorList) showCalls(script *kv.Result) {
+func (l *monitorList) showCalls(script *store.Result) {
 	for db, args := range script.ListedCalls() {
 		line := monitorLine(db, "lua", args)
 		for _, m := range l.all() {

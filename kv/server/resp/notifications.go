@@ -3,10 +3,10 @@ package resp
 import (
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // notifySetting belongs to the cluster. The stores hold it, and a node only remembers the value that it has seen last.
@@ -16,8 +16,8 @@ const notifySetting = "notify-keyspace-events"
 // partition 0 does not answer soon, it returns the last value that this node knows.
 func (c *conn) readNotifications() string {
 	known := &c.server.settings.notifications
-	if c.server.config.Store.Map().Level >= kv.StandaloneLevel {
-		call := &router.Call{Ops: []kv.Op{{Kind: kv.GetNotifications}}, Linearizable: true, Timeout: infoTimeout}
+	if c.server.config.Store.Map().Level >= store.StandaloneLevel {
+		call := &router.Call{Ops: []store.Op{{Kind: store.GetNotifications}}, Linearizable: true, Timeout: infoTimeout}
 		if c.awaitAll([]*router.Call{call}) && call.Err == nil {
 			known.Store(uint64(call.Results[0].Notifications()))
 		}
@@ -29,15 +29,15 @@ func (c *conn) readNotifications() string {
 func (r *request) setNotifications(value string) (problem string) {
 	s := r.conn.server
 	flags, _ := notify.Parse(value)
-	if m := s.config.Store.Map(); m.Level < kv.StandaloneLevel {
+	if m := s.config.Store.Map(); m.Level < store.StandaloneLevel {
 		if flags == 0 {
 			return ""
 		}
-		if !r.conn.awaitLevel(kv.StandaloneLevel) {
-			return fmt.Sprintf("ERR keyspace notifications need feature level %d: %s", kv.StandaloneLevel, level.Remedy)
+		if !r.conn.awaitLevel(store.StandaloneLevel) {
+			return fmt.Sprintf("ERR keyspace notifications need feature level %d: %s", store.StandaloneLevel, level.Remedy)
 		}
 	}
-	_, problem = r.runInPartitions(kv.SetNotificationsOp(flags), router.Everywhere)
+	_, problem = r.runInPartitions(store.SetNotificationsOp(flags), router.Everywhere)
 	if problem == "" {
 		s.settings.notifications.Store(uint64(flags))
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -34,7 +34,7 @@ func TestTheSettingOfNotificationsBelongsToTheCluster(t *testing.T) {
 	subscriber, writer := dialEndpoint(t, c.ReplicaAddrs()[1]), dialEndpoint(t, c.RedisAddrs()[2])
 	subscriber.expect("PSUBSCRIBE __key*", "psubscribe")
 	writer.expect("SELECT 2", "OK", "CONFIG GET notify-keyspace-events", "ghxE")
-	key := strings.Repeat("k", kv.MaxKeyBytes)
+	key := strings.Repeat("k", store.MaxKeyBytes)
 	for _, step := range []struct{ command, events string }{
 		{"SET %s v PX 50", "expire expired"},
 		{"HSET %s f v g v", "hset"},
@@ -61,7 +61,7 @@ func TestSimulatedWatchKeys(t *testing.T) {
 		must(rdb.ConfigSet(ctx, "notify-keyspace-events", "K$x").Result())(t)
 		w := must(db.WatchKeys(ctx, "session:*"))(t)
 		defer w.Close()
-		key := "session:" + strings.Repeat("k", kv.MaxKeyBytes-len("session:"))
+		key := "session:" + strings.Repeat("k", store.MaxKeyBytes-len("session:"))
 		must(rdb.Set(ctx, "other", 1, 0).Result())(t)
 		must(rdb.Set(ctx, key, 1, time.Minute).Result())(t)
 		began := time.Now()

@@ -3,11 +3,11 @@ package resp
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// From [kv.KeyspaceLevel] on, the commands of a connection take effect in the order in which they were sent. Below that
+// From [store.KeyspaceLevel] on, the commands of a connection take effect in the order in which they were sent. Below that
 // level, with [Config.KeyOrder], and for a client that follows MOVED, only commands that share a key or hash tag do.
 // [Config.StrictCluster] keeps the order for such clients too, as a server of Redis Cluster does.
 
@@ -25,7 +25,7 @@ const newClusterTime = 10 * time.Second
 // so there every command waits.
 func (c *conn) switchOrder() {
 	switch m := c.server.config.Store.Map(); {
-	case c.ordered || m.Level >= kv.KeyspaceLevel:
+	case c.ordered || m.Level >= store.KeyspaceLevel:
 		c.drain()
 		c.ordered = !c.ordered
 	case router.MaySpan(m) && m.Partitions() > 1 && c.server.uptime() < newClusterTime:

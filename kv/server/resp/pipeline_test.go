@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -80,7 +80,7 @@ func TestConsecutiveShortReadsShareASeries(t *testing.T) {
 // Each row lists the groups of calls that are submitted together. The key of an ordered call is followed by a "!",
 // and by a "+" if the call is ordered within its partition.
 func TestWhichCallsAreOrdered(t *testing.T) {
-	newCluster := newFakeAt(kv.FirstLevel)
+	newCluster := newFakeAt(store.FirstLevel)
 	newCluster.nodes.DirectoryOwners = newCluster.nodes.Owners[0]
 	for name, row := range map[string]struct {
 		store          *fake
@@ -89,7 +89,7 @@ func TestWhichCallsAreOrdered(t *testing.T) {
 	}{
 		"by default":        {newFake(), false, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b! a! c! d!]]"},
 		"in key order":      {newFake(), true, "SET b 1|GET a|EVAL return 1 c|SET d 1", "[[b a] [c+ d+]]"},
-		"before an upgrade": {newFakeAt(kv.KeyspaceLevel - 1), false, "SET b 1|GET a", "[[b a]]"},
+		"before an upgrade": {newFakeAt(store.KeyspaceLevel - 1), false, "SET b 1|GET a", "[[b a]]"},
 		"in a new cluster":  {newCluster, false, "SET b 1|GET a", "[[b] [a]]"},
 		"split at level 1":  {newCluster, false, "MGET a b", "[[a b]]"},
 		"following MOVED":   {newFake(), false, "SET b 1|CLIENT CAPA redirect|GET b|RESET|GET a", "[[b!] [b] [a!]]"},
@@ -135,7 +135,7 @@ func TestWithoutAMapOnlyOneSlotSharesASeries(t *testing.T) {
 
 func TestInvalidCommandDoesNotFailItsSeries(t *testing.T) {
 	_, address := start(t, Config{})
-	long := strings.Repeat("k", kv.MaxKeyBytes+1)
+	long := strings.Repeat("k", store.MaxKeyBytes+1)
 	got := servertest.Exchange(t, address, "INCR {t}n\n"+servertest.Encode("INCR", "{t}"+long)+"SET {t}s x\nINCR {t}s\nINCR {t}n\n")
 	parts := strings.Split(got, "\r\n")
 	if len(parts) != 6 || parts[0] != ":1" || !strings.Contains(parts[1], "262148 bytes") || parts[2] != "+OK" ||
@@ -146,7 +146,7 @@ func TestInvalidCommandDoesNotFailItsSeries(t *testing.T) {
 
 func TestFailedSeriesNamesTheKeyOfEachCommand(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Put, router.Unknown)
+	f.verdict = failing(store.Put, router.Unknown)
 	_, address := start(t, Config{Store: f})
 	got := servertest.Exchange(t, address, "SET {t}a 1\r\nINCR {t}b\r\n")
 	want := "-UNKNOWN SET \"{t}a\": cause; it may or may not take effect, so check before retrying\r\n" +
@@ -157,7 +157,7 @@ func TestFailedSeriesNamesTheKeyOfEachCommand(t *testing.T) {
 }
 
 func TestPlainWritesDoNotWaitForALevel(t *testing.T) {
-	_, address := start(t, Config{Store: newFakeAt(kv.FirstLevel)})
+	_, address := start(t, Config{Store: newFakeAt(store.FirstLevel)})
 	if got := servertest.Exchange(t, address, "SET {k}a 1\nEXPIRE {k}b 10\n"); !strings.HasPrefix(got, "+OK\r\n-") {
 		t.Errorf("%q", got)
 	}

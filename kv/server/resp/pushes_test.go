@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A scriptedHub is a pub/sub hub that answers every request immediately. The test decides what its receivers get.
@@ -263,7 +263,7 @@ func TestNamesForTheHubAreLimited(t *testing.T) {
 }
 
 func TestTrackingWaitsForTheLevelOfANewCluster(t *testing.T) {
-	f := newFakeAt(kv.ApplicationLevel - 1)
+	f := newFakeAt(store.ApplicationLevel - 1)
 	_, address := start(t, (&scriptedHub{}).serve(Config{Store: f, levelTimeout: time.Minute}))
 	time.AfterFunc(50*time.Millisecond, func() {
 		f.mu.Lock()

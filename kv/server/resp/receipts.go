@@ -9,14 +9,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 const (
 	// receiptInterval is the time between two batches of confirmations. A crash repeats the jobs of about that time.
 	receiptInterval = 20 * time.Millisecond
-	// maxReceiptAge is how long a receipt is kept. A partition that was unavailable may accept it long after [kv.ConfirmationTime].
+	// maxReceiptAge is how long a receipt is kept. A partition that was unavailable may accept it long after [store.ConfirmationTime].
 	maxReceiptAge = 10 * time.Minute
 	// orientationTime is how long a node may need after a pause or a cut to learn that it is fenced or out of service.
 	orientationTime = time.Second
@@ -114,15 +114,15 @@ func (s *Server) confirmBatch(batch []delivery) {
 	slices.SortFunc(batch, func(a, b delivery) int { return cmp.Or(compareCalls(a, b), cmp.Compare(a.First, b.First)) })
 	var calls []*router.Call
 	for len(batch) > 0 {
-		merged, n := []kv.Receipt{batch[0].Receipt}, 1
-		for ; n < len(batch) && compareCalls(batch[n], batch[0]) == 0 && len(merged) < s.config.Scale.Count(kv.MaxReceipts); n++ {
+		merged, n := []store.Receipt{batch[0].Receipt}, 1
+		for ; n < len(batch) && compareCalls(batch[n], batch[0]) == 0 && len(merged) < s.config.Scale.Count(store.MaxReceipts); n++ {
 			if !merged[len(merged)-1].Extend(batch[n].Receipt) {
 				merged = append(merged, batch[n].Receipt)
 			}
 		}
 		covered := batch[:n]
 		done := func(call *router.Call) { s.confirmationDone(call, covered) }
-		calls = append(calls, &router.Call{Ops: []kv.Op{batch[0].evidence.Op(merged...)}, Stream: receiptStream, Pipelined: true, Done: done})
+		calls = append(calls, &router.Call{Ops: []store.Op{batch[0].evidence.Op(merged...)}, Stream: receiptStream, Pipelined: true, Done: done})
 		batch = batch[n:]
 	}
 	s.receipts.mu.Lock()
@@ -134,8 +134,8 @@ func (s *Server) confirmBatch(batch []delivery) {
 // confirmationDone is called by the store, and does not block. The deliveries of a failed call join the next batch.
 func (s *Server) confirmationDone(call *router.Call, covered []delivery) {
 	rs := &s.receipts
-	hasFailed := call.Err != nil || call.Results[0].Code != kv.OK
-	isRenewal := covered[0].evidence == kv.ReplyMoving // the connection sends another one if its bytes still move
+	hasFailed := call.Err != nil || call.Results[0].Code != store.OK
+	isRenewal := covered[0].evidence == store.ReplyMoving // the connection sends another one if its bytes still move
 	if hasFailed && !isRenewal && !covered[0].isTooOld(s.uptime()) {
 		rs.add(covered)
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/actors/tcp/tcptest"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // turnOnRedelivery also gives the list q some elements.
@@ -28,8 +28,8 @@ func (f *fake) turnOnRedelivery(elements int, element string) {
 		push = append(push, []byte(element))
 	}
 	f.Submit([]*router.Call{
-		{Ops: []kv.Op{kv.SetRedeliveryOp(kv.Redelivery{On: true}, scope.AllParts)}, Partition: router.Everywhere, Done: func(*router.Call) {}},
-		{Ops: []kv.Op{kv.DoOp(push)}, Done: func(*router.Call) {}},
+		{Ops: []store.Op{store.SetRedeliveryOp(store.Redelivery{On: true}, scope.AllParts)}, Partition: router.Everywhere, Done: func(*router.Call) {}},
+		{Ops: []store.Op{store.DoOp(push)}, Done: func(*router.Call) {}},
 	})
 }
 
@@ -37,8 +37,8 @@ func (f *fake) turnOnRedelivery(elements int, element string) {
 func (f *fake) keptElements() (n int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, store := range f.stores {
-		for item := range store.Items() {
+	for _, state := range f.stores {
+		for item := range state.Items() {
 			n += item.Collection.Len()
 		}
 	}
@@ -89,7 +89,7 @@ func TestUnreadPopsAreConfirmedOnceTheyArrive(t *testing.T) {
 	var confirmations atomic.Int32
 	f.mu.Lock()
 	f.verdict = func(c *router.Call) error {
-		if c.Ops[0].Kind == kv.ConfirmPops && confirmations.Add(1) == 1 {
+		if c.Ops[0].Kind == store.ConfirmPops && confirmations.Add(1) == 1 {
 			return &router.Error{Code: router.Unavailable}
 		}
 		return nil
@@ -135,8 +135,8 @@ func keptAtShutdown(t *testing.T, s *Server, f *fake) int {
 }
 
 func (f *fake) acceptResets() {
-	op := kv.SetRedeliveryOp(kv.Redelivery{On: true, AcceptResets: true}, scope.AllParts)
-	f.Submit([]*router.Call{{Ops: []kv.Op{op}, Partition: router.Everywhere, Done: func(*router.Call) {}}})
+	op := store.SetRedeliveryOp(store.Redelivery{On: true, AcceptResets: true}, scope.AllParts)
+	f.Submit([]*router.Call{{Ops: []store.Op{op}, Partition: router.Everywhere, Done: func(*router.Call) {}}})
 }
 
 func TestResetIsADeliveryOnlyByChoice(t *testing.T) {
@@ -222,7 +222,7 @@ func TestSlowReaderRenewsAllItsPops(t *testing.T) {
 	var renewed atomic.Uint64
 	f.mu.Lock()
 	f.verdict = func(c *router.Call) error {
-		if op := c.Ops[0]; op.Kind == kv.ConfirmPops && kv.Evidence(op.Version) == kv.ReplyMoving {
+		if op := c.Ops[0]; op.Kind == store.ConfirmPops && store.Evidence(op.Version) == store.ReplyMoving {
 			renewed.Store(binary.LittleEndian.Uint64(op.Value[8:]))
 		}
 		return nil

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/socket"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A replyWriter writes the replies of a connection, in the order of the commands. One goroutine encodes and sends them
@@ -260,7 +260,7 @@ func (w *replyWriter) encodeEarlierReply(r *request) {
 }
 
 // countHits returns how many results of a read have found their key.
-func countHits(results []kv.Result) (hits int) {
+func countHits(results []store.Result) (hits int) {
 	for i := range results {
 		if results[i].Version > 0 { // the version of an absent key is zero
 			hits++

@@ -14,9 +14,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // untilRead writes the whole request before it reads any reply, as many programs do.
@@ -204,7 +204,7 @@ func useLong(ctx context.Context, t *testing.T, c redis.Cmdable) {
 		got != string(want[10<<20-1])+"HERE"+string(want[10<<20+4]) {
 		t.Errorf("GetRange: %q, %v", got, err)
 	}
-	for at := int64(len(want)); at <= kv.MaxLargeValueBytes+kv.MaxPaddingBytes; at += kv.MaxPaddingBytes {
+	for at := int64(len(want)); at <= store.MaxLargeValueBytes+store.MaxPaddingBytes; at += store.MaxPaddingBytes {
 		if err := c.SetRange(ctx, "long", at, "x").Err(); err != nil {
 			t.Errorf("SetRange: %v", err)
 		}
@@ -226,32 +226,32 @@ func TestLongValuesAreReadWhole(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: reads very long values")
 	}
-	for protocol, level := range map[int]uint64{2: kv.Level, 3: kv.FirstLevel} {
-		store := newFakeAt(level)
-		_, address := start(t, Config{Store: store})
+	for protocol, level := range map[int]uint64{2: store.Level, 3: store.FirstLevel} {
+		backend := newFakeAt(level)
+		_, address := start(t, Config{Store: backend})
 		useLong(t.Context(), t, goRedis(t, address, protocol))
 	}
 }
 
 // At this feature level the server reads a long value in parts. It must not return parts of two different versions.
 func TestReadOfALongValueFailsIfTheValueChanges(t *testing.T) {
-	store := newFakeAt(kv.TypesLevel)
-	_, address := start(t, Config{Store: store})
+	backend := newFakeAt(store.TypesLevel)
+	_, address := start(t, Config{Store: backend})
 	c := goRedis(t, address, 2)
 	grow(t.Context(), t, c, "long", longValue(9<<20))
 	ranges := 0
-	store.mu.Lock()
-	store.verdict = func(call *router.Call) error {
-		if call.Ops[0].Kind != kv.Range {
+	backend.mu.Lock()
+	backend.verdict = func(call *router.Call) error {
+		if call.Ops[0].Kind != store.Range {
 			return nil
 		}
 		if ranges++; ranges == 2 {
-			store.verdict = nil
-			store.run(&router.Call{Ops: []kv.Op{{Kind: kv.Overwrite, Key: []byte("long"), Value: []byte("x"), Long: true}}})
+			backend.verdict = nil
+			backend.run(&router.Call{Ops: []store.Op{{Kind: store.Overwrite, Key: []byte("long"), Value: []byte("x"), Long: true}}})
 		}
 		return nil
 	}
-	store.mu.Unlock()
+	backend.mu.Unlock()
 	got := servertest.Exchange(t, address, "GET long\r\nPING\r\n")
 	want := "-ERR GET \"long\": the value is read in parts because it is large, and it changed during the read; nothing happened, so it may be tried again\r\n+PONG\r\n"
 	if got != want {
@@ -260,12 +260,12 @@ func TestReadOfALongValueFailsIfTheValueChanges(t *testing.T) {
 }
 
 func TestFailureInTheMiddleOfALongValueReturnsAnError(t *testing.T) {
-	store := newFakeAt(kv.TypesLevel)
-	_, address := start(t, Config{Store: store})
+	backend := newFakeAt(store.TypesLevel)
+	_, address := start(t, Config{Store: backend})
 	grow(t.Context(), t, goRedis(t, address, 2), "long", longValue(9<<20))
-	store.mu.Lock()
-	store.verdict = failing(kv.Range, router.Unavailable)
-	store.mu.Unlock()
+	backend.mu.Lock()
+	backend.verdict = failing(store.Range, router.Unavailable)
+	backend.mu.Unlock()
 	if got := servertest.Exchange(t, address, "GET long\r\n"); !strings.HasPrefix(got, "-CLUSTERDOWN ") {
 		t.Errorf("%.200q", got)
 	}
@@ -331,34 +331,34 @@ func TestClientThatReadsNoRepliesIsHeldBack(t *testing.T) {
 }
 
 func TestValueBeyondTheBudgetIsSentInParts(t *testing.T) {
-	store := newFakeAt(kv.TypesLevel)
-	_, roomy := start(t, Config{Store: store})
+	backend := newFakeAt(store.TypesLevel)
+	_, roomy := start(t, Config{Store: backend})
 	value := longValue(9 << 20)
 	grow(t.Context(), t, goRedis(t, roomy, 2), "long", value)
-	s, address := start(t, Config{Store: store, MemoryBudget: tinyBudget})
+	s, address := start(t, Config{Store: backend, MemoryBudget: tinyBudget})
 	var most int64
 	ranges, changesAt := 0, 0
-	store.mu.Lock()
-	store.verdict = func(call *router.Call) error {
-		if call.Ops[0].Kind != kv.Range {
+	backend.mu.Lock()
+	backend.verdict = func(call *router.Call) error {
+		if call.Ops[0].Kind != store.Range {
 			return nil
 		}
 		most = max(most, s.memory.pool.heldBytes())
 		if ranges++; ranges == changesAt {
-			store.run(&router.Call{Ops: []kv.Op{{Kind: kv.Overwrite, Key: []byte("long"), Value: []byte("x"), Long: true}}})
+			backend.run(&router.Call{Ops: []store.Op{{Kind: store.Overwrite, Key: []byte("long"), Value: []byte("x"), Long: true}}})
 		}
 		return nil
 	}
-	store.mu.Unlock()
+	backend.mu.Unlock()
 	const request = "PING\r\nGET long\r\nPING\r\n"
 	want := fmt.Sprintf("+PONG\r\n$%d\r\n%s\r\n+PONG\r\n", len(value), value)
 	got := servertest.Exchange(t, address, request)
-	store.mu.Lock()
+	backend.mu.Lock()
 	if got != want || most > int64(s.memory.Command) {
 		t.Errorf("%d of %d bytes have arrived, and %d were held", len(got), len(want), most)
 	}
 	changesAt = ranges + 3
-	store.mu.Unlock()
+	backend.mu.Unlock()
 	if got := servertest.Exchange(t, address, request); len(got) >= len(value) || !strings.HasPrefix(want, got) {
 		t.Errorf("%d bytes have arrived of a value that has changed, and they end with %q", len(got), got[max(len(got)-100, 0):])
 	}

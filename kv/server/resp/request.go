@@ -7,12 +7,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 
@@ -36,14 +36,14 @@ type request struct {
 	args [][]byte // the command's arguments, including its name; valid while the handler runs
 	db   uint8    // the database that is selected for it
 	location
-	split bool // it is one call for each partition of its keys, as below [kv.KeyspaceLevel]
+	split bool // it is one call for each partition of its keys, as below [store.KeyspaceLevel]
 
 	// out is the reply, if it is known immediately. It has the protocol version that was in effect when the command was
 	// read.
 	out reply.Writer
 	// render writes the reply from the results of the calls.
 	render      func(w *reply.Writer, r *request)
-	translation kv.Translation // for a data command
+	translation store.Translation // for a data command
 
 	bytes       int  // the size of the arguments and of out
 	weight      int  // how many commands in flight it counts as
@@ -65,7 +65,7 @@ type request struct {
 	resp3After  bool    // the connection's protocol once the command has run
 
 	call   router.Call // the only call of most commands
-	op     [1]kv.Op
+	op     [1]store.Op
 	calls  []*router.Call // all calls
 	onDone func(*router.Call)
 	onLack func(bytes int)
@@ -155,21 +155,21 @@ func (r *request) failUnsupported(text string) {
 
 // replyWith answers the request with the result of one operation in its database, which runs when the pipeline is
 // submitted.
-func (r *request) replyWith(op kv.Op, render func(*reply.Writer, *request)) {
+func (r *request) replyWith(op store.Op, render func(*reply.Writer, *request)) {
 	r.op[0] = op
 	r.op[0].DB = r.db
 	r.replyWithAll(r.op[:], render)
 }
 
 // replyWithAll is replyWith for operations that run together. They name their own databases.
-func (r *request) replyWithAll(ops []kv.Op, render func(*reply.Writer, *request)) {
+func (r *request) replyWithAll(ops []store.Op, render func(*reply.Writer, *request)) {
 	r.call.Ops, r.render = ops, render
 	r.addCall(&r.call)
 }
 
 // joinResults combines the results of the calls of a split request.
 func (r *request) joinResults() {
-	parts := make([][]kv.Result, len(r.calls))
+	parts := make([][]store.Result, len(r.calls))
 	for i, call := range r.calls {
 		parts[i] = call.Results
 	}
@@ -261,10 +261,10 @@ func (r *request) err() error {
 }
 
 // results returns the results of the only call.
-func (r *request) results() []kv.Result { return r.call.Results }
+func (r *request) results() []store.Result { return r.call.Results }
 
 // result returns the result of the only operation.
-func (r *request) result() *kv.Result { return &r.call.Results[0] }
+func (r *request) result() *store.Result { return &r.call.Results[0] }
 
 // Error texts that clients know from Redis.
 const (
@@ -303,7 +303,7 @@ func (r *request) explain(err error) string {
 	text := err.Error()
 	switch {
 	case errors.Is(err, router.ErrDiskFull):
-		return kv.ErrorText(kv.DiskFull)
+		return store.ErrorText(store.DiskFull)
 	case errors.Is(err, router.ErrOverloaded):
 		return "OVERLOADED " + text
 	case errors.Is(err, router.ErrUnavailable) && r.isLast:

@@ -9,13 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // failing returns a function for fake.verdict that fails each call whose first operation has the given kind.
-func failing(kind kv.Kind, code router.Code) func(*router.Call) error {
+func failing(kind store.Kind, code router.Code) func(*router.Call) error {
 	return func(c *router.Call) error {
 		if c.Ops[0].Kind != kind {
 			return nil
@@ -35,7 +35,7 @@ func TestErrorsStateWhetherToRetry(t *testing.T) {
 		{router.Invalid, "-ERR SET \"k\": cause\r\n"},
 	} {
 		f := newFake()
-		f.verdict = failing(kv.Put, row.code)
+		f.verdict = failing(store.Put, row.code)
 		s, address := start(t, Config{Store: f})
 		if got := servertest.Exchange(t, address, "SET k v\r\n"); got != row.want {
 			t.Errorf("%v: %q, want %q", row.code, got, row.want)
@@ -68,7 +68,7 @@ func TestAnUnknownOutcomeAndAnOverloadAreNeverRetriable(t *testing.T) {
 
 func TestAFailureAheadOfOtherCommandsIsNotRetriable(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Put, router.Unavailable)
+	f.verdict = failing(store.Put, router.Unavailable)
 	_, address := start(t, Config{Store: f})
 	got := servertest.Exchange(t, address, "SET k v\r\nPING\r\n")
 	if want := "-ERR SET \"k\": cause; nothing happened, so it may be tried again\r\n+PONG\r\n"; got != want {
@@ -97,7 +97,7 @@ func TestStoreLimitsFailTheCommandButKeepTheConnection(t *testing.T) {
 }
 
 func TestValuesThatDoNotFitOneReplyAreRefusedTogether(t *testing.T) {
-	_, address := start(t, Config{Store: newFakeAt(kv.TypesLevel)})
+	_, address := start(t, Config{Store: newFakeAt(store.TypesLevel)})
 	request := servertest.Encode("SET", "k", strings.Repeat("v", 8388608)) + "MGET k k k\r\n"
 	if got := servertest.Exchange(t, address, request); !strings.HasPrefix(got, "+OK\r\n-ERR the reply exceeds the limit") {
 		t.Errorf("%.200q", got)
@@ -122,7 +122,7 @@ func TestClusterWideCommandsFailWithoutAMap(t *testing.T) {
 }
 
 func TestPartlyAppliedWriteHasAnUnknownOutcome(t *testing.T) {
-	f := newFakeAt(kv.KeyspaceLevel - 1)
+	f := newFakeAt(store.KeyspaceLevel - 1)
 	f.verdict = func(c *router.Call) error {
 		if c.Partition == 3 { // the partition of the key a
 			return nil
@@ -143,7 +143,7 @@ func TestPartlyAppliedWriteHasAnUnknownOutcome(t *testing.T) {
 // must not be CLUSTERDOWN, after which a library would resend that pipeline.
 func TestFailureWhileTheConnectionDoesNotRead(t *testing.T) {
 	f, submitted := newFake(), make(chan []*router.Call, 1)
-	f.verdict = failing(kv.Put, router.Unavailable)
+	f.verdict = failing(store.Put, router.Unavailable)
 	f.late = func(calls []*router.Call) { submitted <- slices.Clone(calls) }
 	s, address := start(t, Config{Store: f, MaxInFlight: 1})
 	go func() {

@@ -6,9 +6,9 @@ import (
 	"net"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/waits"
 )
 
@@ -85,7 +85,7 @@ func (r *request) needsRoom(bytes int) {
 func (r *request) abandonRoom() {
 	switch {
 	case r.lackingBytes.Swap(0) == 0:
-	case kv.Command{Ops: r.call.Ops}.IsWrite():
+	case store.Command{Ops: r.call.Ops}.IsWrite():
 		r.conn.server.config.resume(&r.call, 0, nil)
 	default:
 		r.conn.server.config.resume(&r.call, 0, &router.Error{Code: router.Unavailable, Err: net.ErrClosed})

@@ -6,11 +6,11 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/lua"
 	"github.com/understudy-kv/understudy/kv/internal/scriptcache"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // The front end resolves every hash to its text before it submits a script, because a NOSCRIPT in the middle of a
@@ -52,7 +52,7 @@ func scriptCommands() []*command {
 // knownScripts are the scripts that a front end has seen. They all compile.
 type knownScripts struct {
 	mu       sync.Mutex
-	cache    scriptcache.Cache[*kv.Script]
+	cache    scriptcache.Cache[*store.Script]
 	maxBytes int
 }
 
@@ -62,7 +62,7 @@ func (k *knownScripts) size() int {
 	return k.cache.Bytes()
 }
 
-func (k *knownScripts) find(hash []byte) *kv.Script {
+func (k *knownScripts) find(hash []byte) *store.Script {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	s, _ := k.cache.Use(hash)
@@ -70,14 +70,14 @@ func (k *knownScripts) find(hash []byte) *kv.Script {
 }
 
 // learn returns the script with a text, or the error if that does not compile.
-func (k *knownScripts) learn(text []byte) (s *kv.Script, problem string) {
+func (k *knownScripts) learn(text []byte) (s *store.Script, problem string) {
 	if s = k.find([]byte(lua.Hash(text))); s != nil {
 		return s, ""
 	}
 	if _, err := lua.Compile(text, lua.SecondEdition, nil); err != nil {
 		return nil, err.Error()
 	}
-	s = kv.NewScript(text)
+	s = store.NewScript(text)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.cache.Add(s.Hash(), s, len(text))
@@ -100,7 +100,7 @@ func (k *knownScripts) describe(b *strings.Builder) {
 
 // EVAL, EVALSHA and their read-only forms.
 func runScript(r *request) {
-	var s *kv.Script
+	var s *store.Script
 	var problem string
 	if strings.HasPrefix(r.spec.Name, "evalsha") {
 		s, problem = r.findScript(r.args[1])
@@ -115,7 +115,7 @@ func runScript(r *request) {
 }
 
 // submitScript answers a request with the reply of a script. The arguments begin with the number of keys.
-func (r *request) submitScript(s *kv.Script, args [][]byte) {
+func (r *request) submitScript(s *store.Script, args [][]byte) {
 	t := &r.translation
 	t.Ops = r.op[:0]
 	if problem := t.TranslateScript(s, args, r.spec.Is(redis.ReadOnly), r.out.RESP3); problem != "" {
@@ -125,7 +125,7 @@ func (r *request) submitScript(s *kv.Script, args [][]byte) {
 	if s.MayCountSubscribers() {
 		r.conn.addCensus(&t.Ops[0])
 	}
-	if sections := s.InfoSections(); sections != nil && r.conn.server.config.Store.Map().Level >= kv.FidelityLevel {
+	if sections := s.InfoSections(); sections != nil && r.conn.server.config.Store.Map().Level >= store.FidelityLevel {
 		t.Ops[0].SetInfo(r.conn.scriptInfo(sections))
 	}
 	r.submitTranslatedScript()
@@ -134,7 +134,7 @@ func (r *request) submitScript(s *kv.Script, args [][]byte) {
 // submitTranslatedScript answers a request whose translation is a script or the call of a function.
 func (r *request) submitTranslatedScript() {
 	t := &r.translation
-	kv.SetDB(t.Ops, r.db)
+	store.SetDB(t.Ops, r.db)
 	r.conn.markOwnWrites(t.Ops)
 	t.Ops[0].ListCalls = r.spec.Is(script) && r.conn.server.monitorsScripts()
 	r.slow = true
@@ -145,7 +145,7 @@ func (r *request) submitTranslatedScript() {
 
 // findScript returns the script that has a hash, or the error. If this node does not know the script, the connection
 // waits for partition 0 and for the partition of the request's keys, where another node may have run it.
-func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
+func (r *request) findScript(hash []byte) (s *store.Script, problem string) {
 	server := r.conn.server
 	if s = server.scripts.find(hash); s != nil {
 		return s, ""
@@ -164,9 +164,9 @@ func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 		}
 		break
 	}
-	calls, problem := r.runInPartitions(kv.FindScriptOp(hash), partitions...)
+	calls, problem := r.runInPartitions(store.FindScriptOp(hash), partitions...)
 	for _, call := range calls {
-		if call.Err == nil && call.Results[0].Code == kv.OK {
+		if call.Err == nil && call.Results[0].Code == store.OK {
 			return server.scripts.learn(call.Results[0].Value)
 		}
 		if call.Err == nil {
@@ -177,9 +177,9 @@ func (r *request) findScript(hash []byte) (s *kv.Script, problem string) {
 }
 
 // runInPartitions runs an operation in some partitions and waits for it. It returns the first error.
-func (r *request) runInPartitions(op kv.Op, partitions ...int) (calls []*router.Call, problem string) {
+func (r *request) runInPartitions(op store.Op, partitions ...int) (calls []*router.Call, problem string) {
 	for _, p := range partitions {
-		calls = append(calls, &router.Call{Ops: []kv.Op{op}, Partition: p, Linearizable: true})
+		calls = append(calls, &router.Call{Ops: []store.Op{op}, Partition: p, Linearizable: true})
 	}
 	if !r.conn.awaitAll(calls) {
 		return nil, "ERR the connection is closed"
@@ -188,8 +188,8 @@ func (r *request) runInPartitions(op kv.Op, partitions ...int) (calls []*router.
 		if call.Err != nil {
 			return calls, r.explainAwaited(call.Err)
 		}
-		if code := call.Results[0].Code; code == kv.DiskFull {
-			return calls, kv.ErrorText(code)
+		if code := call.Results[0].Code; code == store.DiskFull {
+			return calls, store.ErrorText(code)
 		}
 	}
 	return calls, ""
@@ -199,7 +199,7 @@ func (r *request) runInPartitions(op kv.Op, partitions ...int) (calls []*router.
 func scriptLoad(r *request) {
 	s, problem := r.conn.server.scripts.learn(r.args[2])
 	if problem == "" {
-		_, problem = r.runInPartitions(kv.Op{Kind: kv.LoadScript, Value: r.args[2]}, 0)
+		_, problem = r.runInPartitions(store.Op{Kind: store.LoadScript, Value: r.args[2]}, 0)
 	}
 	if problem != "" {
 		r.fail(problem)
@@ -239,7 +239,7 @@ func scriptFlush(r *request) {
 	for p := range partitions {
 		partitions[p] = p
 	}
-	_, problem := r.runInPartitions(kv.Op{Kind: kv.FlushScripts}, partitions...)
+	_, problem := r.runInPartitions(store.Op{Kind: store.FlushScripts}, partitions...)
 	r.conn.server.scripts.flush()
 	r.okUnless(problem)
 }

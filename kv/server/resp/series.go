@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -16,7 +16,7 @@ import (
 // and time.
 type series struct {
 	commands []seriesCommand
-	ops      []kv.Op // one for each command
+	ops      []store.Op // one for each command
 	reads    bool
 	// replyBytes is the memory that each read has for its reply.
 	replyBytes int
@@ -29,7 +29,7 @@ type series struct {
 // A seriesCommand is what the reply to one command of a series needs.
 type seriesCommand struct {
 	spec        *command
-	translation kv.Translation
+	translation store.Translation
 }
 
 var seriesPool = sync.Pool{New: func() any { return new(series) }}
@@ -138,7 +138,7 @@ func (s *series) add(first *request, cmd admitted) bool {
 	t := &s.commands[len(s.commands)-1].translation
 	t.Ops = s.ops[len(s.ops):]
 	problem := t.Translate(&cmd.spec.Command, cmd.args, first.out.RESP3)
-	kv.SetDB(t.Ops, first.db)
+	store.SetDB(t.Ops, first.db)
 	if problem != "" || !s.suits(t.Ops) {
 		s.commands = s.commands[:len(s.commands)-1]
 		return false
@@ -149,8 +149,8 @@ func (s *series) add(first *request, cmd admitted) bool {
 
 // suits reports whether a command is one operation that the router accepts in a series. Its feature level must not be too high,
 // because the other commands would wait with it.
-func (s *series) suits(ops []kv.Op) bool {
-	isPremature := s.level < kv.Level && kv.Command{Ops: ops}.Level() > max(s.level, kv.FirstLevel)
+func (s *series) suits(ops []store.Op) bool {
+	isPremature := s.level < store.Level && store.Command{Ops: ops}.Level() > max(s.level, store.FirstLevel)
 	switch {
 	case len(ops) != 1 || isPremature:
 		return false

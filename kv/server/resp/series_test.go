@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Commands that share a request or a direct read must get the same replies, and be counted, as if they came one by one.
@@ -41,7 +41,7 @@ func TestCombinedCommandsAreAnsweredOneByOne(t *testing.T) {
 func TestCommandDoesNotFailItsNeighbors(t *testing.T) {
 	t.Parallel()
 	const memoryLimit = 1 << 20
-	longKey := strings.Repeat("k", kv.MaxKeyBytes+1)
+	longKey := strings.Repeat("k", store.MaxKeyBytes+1)
 	rows := []struct {
 		command []string
 		want    string

@@ -141,7 +141,7 @@ type Config struct {
 	// Scale reduces the sizes of buffers and batches, MaxInFlight and MaxInFlightBytes. It is for simulations.
 	Scale scale.Percent
 	// LongValueBytes, unless zero, is the length above which GET reads a value in parts of that length, as it otherwise
-	// does above [kv.MaxLargeValueBytes]. It is for simulations.
+	// does above [store.MaxLargeValueBytes]. It is for simulations.
 	LongValueBytes int
 
 	openHub      func(pubsub.Receiver) hubConn          // PubSub.Open, except in tests

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A setting is a parameter of Redis that tools read or set.
@@ -69,7 +69,7 @@ func defaultSettings(c Config) []setting {
 		{"appendonly", "yes", durable},
 		{"appendfsync", "always", durable},
 		{"cluster-enabled", "yes", immutable},
-		{"databases", strconv.Itoa(kv.Databases), immutable},
+		{"databases", strconv.Itoa(store.Databases), immutable},
 		{"latency-monitor-threshold", "0", untracked},
 		{"hll-sparse-max-bytes", "3000", "all replicas must choose the same encoding"},
 		{"latency-tracking", "no", untracked},

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/pubsub"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -22,7 +22,7 @@ func untilServerCloses(t *testing.T, address string, commands ...string) string 
 
 func TestSetupCommandsCloseTheConnectionInsteadOfFailing(t *testing.T) {
 	subscriptions := []string{"SUBSCRIBE c", "PSUBSCRIBE c*", "SSUBSCRIBE c", "CLIENT TRACKING ON BCAST"}
-	newCluster := newFakeAt(kv.FirstLevel)
+	newCluster := newFakeAt(store.FirstLevel)
 	newCluster.nodes.DirectoryOwners = []ring.NodeID{1, 2, 3}
 	unconfirmed := NewUsers()
 	unconfirmed.Set(directory.Users{}, directory.Refused)
@@ -51,7 +51,7 @@ func TestSetupCommandsCloseTheConnectionInsteadOfFailing(t *testing.T) {
 }
 
 func TestASubscriberOfAnOldClusterLearnsWhyItIsClosed(t *testing.T) {
-	_, address := start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(kv.SessionLevel), levelTimeout: time.Millisecond}))
+	_, address := start(t, (&scriptedHub{}).serve(Config{Store: newFakeAt(store.SessionLevel), levelTimeout: time.Millisecond}))
 	if got := untilServerCloses(t, address, "SUBSCRIBE c"); !strings.Contains(got, "needs feature level 6") {
 		t.Error(got)
 	}

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
@@ -64,7 +64,7 @@ func TestSimulatedScansPassRisingKeys(t *testing.T) {
 			return func(cursor string) reply.Value { return conn.Do(command, text, "1", lastKey, cursor) }
 		}
 		const scan, write = "return redis.call('SCAN', ARGV[1])", "redis.call('INCR', KEYS[1]) "
-		merged := strconv.FormatUint(kv.LayoutCursor(ring.Layout{Count: 1}, kv.AllPartitions, nil), 10)
+		merged := strconv.FormatUint(store.LayoutCursor(ring.Layout{Count: 1}, store.AllPartitions, nil), 10)
 		for _, way := range []struct {
 			name string
 			page func(cursor string) reply.Value
@@ -100,7 +100,7 @@ func TestSimulatedScansPassRisingKeys(t *testing.T) {
 }
 
 func TestSimulatedGoScanPassesRisingKeys(t *testing.T) {
-	const jobs, batch = kv.MaxScanKeys + 500, 512
+	const jobs, batch = store.MaxScanKeys + 500, 512
 	inCalmClusters(t, func(t *testing.T, c *simtest.Cluster) {
 		time.Sleep(3 * time.Second)
 		writer, returned, last := newRisingJobs(dialSimulatedConn(t, c, c.Addresses()[0]), jobs), 0, ""

@@ -4,8 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -100,7 +100,7 @@ func (s shard) countedPartitions(m wire.ClusterMap) (partitions []int) {
 // countShard is DBSIZE for a shard. A transaction can only count all partitions together, so there the master of the first slot
 // reports all keys.
 func (r *request) countShard(m wire.ClusterMap, s shard) {
-	op, inTransaction := kv.Op{Kind: kv.Size, DB: r.db}, r.conn.tx != nil
+	op, inTransaction := store.Op{Kind: store.Size, DB: r.db}, r.conn.tx != nil
 	switch {
 	case s.isEmpty() || (inTransaction && !s[0]):
 		r.out.Integer(0)
@@ -119,7 +119,7 @@ func renderRandomKey(w *reply.Writer, r *request) {
 	for _, call := range r.calls {
 		offer := &call.Results[0]
 		total += offer.Number
-		if offer.Code == kv.OK && random.Int64N(total) < offer.Number {
+		if offer.Code == store.OK && random.Int64N(total) < offer.Number {
 			key = offer.Value
 		}
 	}

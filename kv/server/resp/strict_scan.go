@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -30,11 +30,11 @@ func (c *conn) scanShard(m wire.ClusterMap) shard {
 // reads only the keys of rules, because no other key there can have one of this shard's slots.
 func (c *conn) awaitPage(call *router.Call, layout ring.Layout, own shard) bool {
 	op, p := call.Ops[0], call.Partition
-	if own == nil || p == kv.AllPartitions || own[p] || !own.mayBeIn(layout, p) || op.End != nil {
+	if own == nil || p == store.AllPartitions || own[p] || !own.mayBeIn(layout, p) || op.End != nil {
 		return c.awaitAll([]*router.Call{call})
 	}
-	limit := min(op.Limit*len(own)/own.size(), kv.MaxScanKeys) // most of these keys belong to other shards
-	var page kv.Result
+	limit := min(op.Limit*len(own)/own.size(), store.MaxScanKeys) // most of these keys belong to other shards
+	var page store.Result
 	for rule := range layout.Rules.All() {
 		if ring.Partition(rule.Slot, layout.Count) != p {
 			continue
@@ -44,7 +44,7 @@ func (c *conn) awaitPage(call *router.Call, layout ring.Layout, own shard) bool 
 			continue
 		}
 		op.Key, op.End, op.Limit = []byte(from), []byte(until), max(limit-len(page.Keys), 1)
-		part := &router.Call{Ops: []kv.Op{op}, Partition: p, Assumes: call.Assumes, Linearizable: call.Linearizable}
+		part := &router.Call{Ops: []store.Op{op}, Partition: p, Assumes: call.Assumes, Linearizable: call.Linearizable}
 		if !c.awaitAll([]*router.Call{part}) {
 			return false
 		}
@@ -54,11 +54,11 @@ func (c *conn) awaitPage(call *router.Call, layout ring.Layout, own shard) bool 
 		keys := slices.Concat(page.Keys, part.Results[0].Keys)
 		page = part.Results[0]
 		page.Keys = keys
-		if page.Code != kv.OK || page.Next != nil {
+		if page.Code != store.OK || page.Next != nil {
 			break
 		}
 	}
-	call.Results = []kv.Result{page}
+	call.Results = []store.Result{page}
 	return true
 }
 

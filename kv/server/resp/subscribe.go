@@ -7,10 +7,10 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 )
 
@@ -201,7 +201,7 @@ func (c *conn) join(kind pubsub.Kind, names []string, confirmations []byte) (pro
 // product of their lengths, and all subscribers of the node wait for it.
 func checkNames(kind pubsub.Kind, names [][]byte) (problem string) {
 	if kind == pubsub.Pattern {
-		return checkLengths("pattern", names, kv.MaxPatternBytes)
+		return checkLengths("pattern", names, store.MaxPatternBytes)
 	}
 	return checkLengths("channel name", names, redis.MaxChannelBytes)
 }
@@ -380,10 +380,10 @@ func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok boo
 	return c.awaitAnswer(question)
 }
 
-// addCensus gives a script the subscribers of all channels, which its PUBSUB NUMSUB needs at [kv.StandaloneLevel]. At later
+// addCensus gives a script the subscribers of all channels, which its PUBSUB NUMSUB needs at [store.StandaloneLevel]. At later
 // levels, the router supplies the counts.
-func (c *conn) addCensus(script *kv.Op) {
-	if config := &c.server.config; config.PubSub == nil || config.Store.Map().Level != kv.StandaloneLevel {
+func (c *conn) addCensus(script *store.Op) {
+	if config := &c.server.config; config.PubSub == nil || config.Store.Map().Level != store.StandaloneLevel {
 		return
 	}
 	channels, ok := c.awaitAnswer(pubsub.Question{About: pubsub.Names})

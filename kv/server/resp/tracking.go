@@ -8,10 +8,10 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // A client may cache the reply to a tracked read until it receives an invalidation. Three rules make that safe:
@@ -90,7 +90,7 @@ func (c *conn) writerID() uint64 {
 }
 
 // markOwnWrites lets the hub recognize the changes that a connection with NOLOOP makes.
-func (c *conn) markOwnWrites(ops []kv.Op) {
+func (c *conn) markOwnWrites(ops []store.Op) {
 	if mode := c.tracking.mode.Load(); mode != nil && mode.noLoop {
 		writer := c.writerID()
 		for i := range ops {
@@ -332,8 +332,8 @@ func (c *conn) startTracking(r *request, mode *trackingMode) (problem string) {
 		return problem
 	}
 	if mode.noLoop {
-		if !c.awaitLevel(kv.StandaloneLevel) {
-			return fmt.Sprintf("ERR NOLOOP needs feature level %d: %s", kv.StandaloneLevel, level.Remedy)
+		if !c.awaitLevel(store.StandaloneLevel) {
+			return fmt.Sprintf("ERR NOLOOP needs feature level %d: %s", store.StandaloneLevel, level.Remedy)
 		}
 		c.hub.IgnoreWriter(c.writerID())
 	}

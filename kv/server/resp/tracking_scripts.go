@@ -3,14 +3,14 @@ package resp
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // As in Redis, a script tracks the keys of the read-only commands that it calls, whether or not it has declared them.
 // Those keys come with its result, so they are registered late: after a mark that precedes the script, and before its
-// reply is sent. Below [kv.CorrectionLevel] stores do not list the keys, and the declared keys are used instead.
+// reply is sent. Below [store.CorrectionLevel] stores do not list the keys, and the declared keys are used instead.
 
 // A scriptMark is the mark of one script. It is set before the script is submitted.
 type scriptMark struct {
@@ -29,7 +29,7 @@ func (c *conn) trackScript(r *request) {
 	} else {
 		c.tracking.unmarked = append(c.tracking.unmarked, since)
 	}
-	r.call.Ops[0].ListReads = c.server.config.Store.Map().Level >= kv.CorrectionLevel
+	r.call.Ops[0].ListReads = c.server.config.Store.Map().Level >= store.CorrectionLevel
 	r.render = func(w *reply.Writer, r *request) {
 		c.registerReads(&r.call.Ops[0], r.result(), since)
 		render(w, r)
@@ -61,7 +61,7 @@ func (c *conn) takeMark() {
 
 // registerReads tracks the keys of a script that has run, or invalidates them if that is not possible. It is called by
 // the goroutine that encodes.
-func (c *conn) registerReads(script *kv.Op, result *kv.Result, since *scriptMark) {
+func (c *conn) registerReads(script *store.Op, result *store.Result, since *scriptMark) {
 	keys, complete := result.ListedReads()
 	if !script.ListReads {
 		keys = slices.Collect(script.Keys())

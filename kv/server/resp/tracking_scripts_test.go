@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
@@ -55,7 +55,7 @@ func TestScriptsTrackTheKeysThatTheyRead(t *testing.T) {
 		{"", `EVAL "redis.call('set', KEYS[1], 1)" 1 a`, "", ""},
 		{"", `EVAL "redis.call('get', KEYS[1]) redis.call('set', KEYS[1], 1)" 1 a`, "a", ""},
 		{"", `EVAL "redis.pcall('hlen', 'a')" 0`, "", "a"},
-		{"", fmt.Sprintf(`EVAL "for i = 0, %d do redis.call('get', '{a}' .. i) end" 1 a`, kv.MaxScanKeys), "*", ""},
+		{"", fmt.Sprintf(`EVAL "for i = 0, %d do redis.call('get', '{a}' .. i) end" 1 a`, store.MaxScanKeys), "*", ""},
 		{"OPTIN", "EVAL " + readsKey + " 1 a|CLIENT CACHING YES|EVAL " + readsKey + " 1 b|EVAL " + readsKey + " 1 c", "", "b"},
 		{"OPTIN", "CLIENT CACHING YES|MULTI|EVAL " + readsKey + " 1 a|EVAL " + readsKey + " 1 b|EXEC", "", "a b"},
 		{"OPTOUT", "CLIENT CACHING NO|EVAL " + readsKey + " 1 a|EVAL " + readsKey + " 1 b", "", "b"},

@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -36,7 +36,7 @@ type transaction struct {
 	failure string
 
 	// guards are the operations of the call that precede the commands' operations.
-	guards []kv.Op
+	guards []store.Op
 	// tracked are the keys of its tracked reads.
 	tracked []string
 	// marks are the marks of its tracked scripts.
@@ -49,7 +49,7 @@ type queuedCommand struct {
 	spec        *command
 	args        [][]byte // to check it again at EXEC
 	slow, resp3 bool
-	translation kv.Translation
+	translation store.Translation
 	request     *request // nil for a plain data command
 }
 
@@ -69,7 +69,7 @@ func newQueuedCommand(r *request, args [][]byte) *queuedCommand {
 // isPlain reports whether a command is answered by its translation alone, unless it fails early or runs as a script.
 func (c *command) isPlain() bool { return c.shortRead || c.shortWrite }
 
-func (q *queuedCommand) ops() []kv.Op {
+func (q *queuedCommand) ops() []store.Op {
 	if q.request != nil {
 		return q.request.call.Ops
 	}
@@ -77,7 +77,7 @@ func (q *queuedCommand) ops() []kv.Op {
 }
 
 // encodeReply writes the reply for the results of its operations.
-func (q *queuedCommand) encodeReply(w *reply.Writer, results []kv.Result) {
+func (q *queuedCommand) encodeReply(w *reply.Writer, results []store.Result) {
 	if q.request != nil {
 		q.request.call.Results = results
 		q.request.encodeReply(w)
@@ -129,8 +129,8 @@ const (
 	notInMulti  = "ERR Command not allowed inside a transaction"
 )
 
-// maxTransactionOps leaves room for the [kv.Begin].
-const maxTransactionOps = kv.MaxLargeOps - 1
+// maxTransactionOps leaves room for the [store.Begin].
+const maxTransactionOps = store.MaxLargeOps - 1
 
 var transactionTooLarge = fmt.Sprintf("ERR the transaction exceeds a limit: %d commands or keys, %d arguments, or %d MiB",
 	maxTransactionOps, MaxArguments, MaxRequestBytes>>20)
@@ -311,7 +311,7 @@ func exec(r *request) {
 		}
 	}
 	ops := t.operations(watched, c.server.config.Store.Map().Level)
-	if len(ops) > kv.MaxLargeOps {
+	if len(ops) > store.MaxLargeOps {
 		t.abort(transactionTooLarge)
 	}
 	if t.failure != "" {
@@ -342,17 +342,17 @@ func exec(r *request) {
 		return
 	}
 	r.render = renderExec
-	if r.call.Err == nil && !r.watchFailed() && kv.AbortedBy(r.results()) == nil {
+	if r.call.Err == nil && !r.watchFailed() && store.AbortedBy(r.results()) == nil {
 		r.runServerCommands()
 	}
 }
 
 // operations returns the call of the transaction in a cluster of the given level: its guards, then
 // the operations of its commands.
-func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
-	ops := append(make([]kv.Op, 0, 1+len(watched)+t.ops), kv.Op{Kind: kv.Begin})
+func (t *transaction) operations(watched []watchedKey, level uint64) []store.Op {
+	ops := append(make([]store.Op, 0, 1+len(watched)+t.ops), store.Op{Kind: store.Begin})
 	for _, w := range watched {
-		ops = append(ops, kv.Op{Kind: kv.Require, DB: w.db, Key: w.key, Version: w.version, Since: w.since}.ForWatch())
+		ops = append(ops, store.Op{Kind: store.Require, DB: w.db, Key: w.key, Version: w.version, Since: w.since}.ForWatch())
 	}
 	t.guards = ops
 	for _, part := range t.commands {
@@ -362,36 +362,36 @@ func (t *transaction) operations(watched []watchedKey, level uint64) []kv.Op {
 		t.guards = nil
 		return nil
 	}
-	if level < kv.TypesLevel && !t.spans && !t.everywhere {
+	if level < store.TypesLevel && !t.spans && !t.everywhere {
 		commands := ops[len(t.guards):]
 		if guards, ok := firstLevelGuards(watched, commands); ok {
 			t.guards = guards
 			return slices.Concat(guards, commands)
 		}
 	}
-	if i := slices.IndexFunc(ops, func(o kv.Op) bool { return len(o.Key) > 0 }); i >= 0 {
+	if i := slices.IndexFunc(ops, func(o store.Op) bool { return len(o.Key) > 0 }); i >= 0 {
 		ops[0].Key = ops[i].Key
 	}
 	return ops
 }
 
-// firstLevelGuards avoids [kv.Begin] and [kv.Require] if it can. If nothing is written, it is enough to read the
+// firstLevelGuards avoids [store.Begin] and [store.Require] if it can. If nothing is written, it is enough to read the
 // versions. A single write to the only watched key gets a condition instead.
-func firstLevelGuards(watched []watchedKey, ops []kv.Op) (guards []kv.Op, ok bool) {
-	write := slices.IndexFunc(ops, kv.Op.IsWrite)
+func firstLevelGuards(watched []watchedKey, ops []store.Op) (guards []store.Op, ok bool) {
+	write := slices.IndexFunc(ops, store.Op.IsWrite)
 	switch {
-	case kv.Command{Ops: ops}.Level() > kv.FirstLevel:
+	case store.Command{Ops: ops}.Level() > store.FirstLevel:
 		return nil, false
 	case write < 0 || len(watched) == 0:
 		for _, w := range watched {
-			guards = append(guards, kv.Op{Kind: kv.Exists, Key: w.key, Version: w.version})
+			guards = append(guards, store.Op{Kind: store.Exists, Key: w.key, Version: w.version})
 		}
 		return guards, true
-	case len(watched) > 1 || slices.ContainsFunc(ops[write+1:], kv.Op.IsWrite) ||
-		!bytes.Equal(ops[write].Key, watched[0].key) || ops[write].If != kv.Always:
+	case len(watched) > 1 || slices.ContainsFunc(ops[write+1:], store.Op.IsWrite) ||
+		!bytes.Equal(ops[write].Key, watched[0].key) || ops[write].If != store.Always:
 		return nil, false
 	}
-	ops[write].If, ops[write].Version = kv.IfVersion, watched[0].version
+	ops[write].If, ops[write].Version = store.IfVersion, watched[0].version
 	return nil, true
 }
 
@@ -402,7 +402,7 @@ func (r *request) runServerCommands() {
 		part := queued.request
 		switch {
 		case queued.spec.usesStore():
-		case replyBytes > kv.MaxReplyBytes:
+		case replyBytes > store.MaxReplyBytes:
 			part.fail(redis.ReplyTooLong)
 		default:
 			part.out.RESP3 = r.conn.options.resp3
@@ -416,7 +416,7 @@ func (r *request) runServerCommands() {
 
 // renderExec writes the replies of all commands, or why none has taken effect.
 func renderExec(w *reply.Writer, r *request) {
-	switch cause := kv.AbortedBy(r.results()); {
+	switch cause := store.AbortedBy(r.results()); {
 	case r.watchFailed():
 		w.NullArray()
 	case cause != nil && len(cause.Value) > 0:
@@ -435,14 +435,14 @@ func renderExec(w *reply.Writer, r *request) {
 	}
 }
 
-// watchFailed reports whether a watched key had changed before EXEC. The result of a [kv.Require] that holds may lack
+// watchFailed reports whether a watched key had changed before EXEC. The result of a [store.Require] that holds may lack
 // its version, if the transaction writes that key.
 func (r *request) watchFailed() bool {
 	for i := range r.call.Ops {
 		op, result := &r.call.Ops[i], &r.call.Results[i]
-		guards := i < len(r.tx.guards) && result.Code != kv.Aborted
-		versionChanged := guards && op.Kind == kv.Exists && result.Version != op.Version
-		conditionFailed := (guards || op.If == kv.IfVersion) && result.Code == kv.Mismatch
+		guards := i < len(r.tx.guards) && result.Code != store.Aborted
+		versionChanged := guards && op.Kind == store.Exists && result.Version != op.Version
+		conditionFailed := (guards || op.If == store.IfVersion) && result.Code == store.Mismatch
 		if versionChanged || conditionFailed {
 			return true
 		}
@@ -519,7 +519,7 @@ func (c *conn) hasMovedApart(call *router.Call) bool {
 	}
 	layout := c.server.config.Store.Map().Placement()
 	first := layout.Locate(call.Ops[0].Key)
-	return slices.ContainsFunc(call.Ops, func(o kv.Op) bool { return layout.Locate(o.Key) != first })
+	return slices.ContainsFunc(call.Ops, func(o store.Op) bool { return layout.Locate(o.Key) != first })
 }
 
 // versionReads returns a call for each partition of some keys, which reads their versions.
@@ -531,7 +531,7 @@ func (c *conn) versionReads(db uint8, keys [][]byte) (calls []*router.Call) {
 			callOf[p] = &router.Call{Linearizable: c.tracksReads()}
 			calls = append(calls, callOf[p])
 		}
-		callOf[p].Ops = append(callOf[p].Ops, kv.Op{Kind: kv.Exists, DB: db, Key: bytes.Clone(key)}.ForWatch())
+		callOf[p].Ops = append(callOf[p].Ops, store.Op{Kind: store.Exists, DB: db, Key: bytes.Clone(key)}.ForWatch())
 	}
 	return calls
 }
@@ -547,7 +547,7 @@ func (w *watch) add(key watchedKey) {
 	if w.seen == nil {
 		w.seen = map[string]bool{}
 	}
-	if name := kv.QualifiedKey(key.db, string(key.key)); !w.seen[name] {
+	if name := store.QualifiedKey(key.db, string(key.key)); !w.seen[name] {
 		w.keys, w.seen[name] = append(w.keys, key), true
 		w.keptBytes += watchedBytes(key.key)
 	}

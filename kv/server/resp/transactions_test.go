@@ -9,11 +9,11 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/resp/internal/parser"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestTransactions(t *testing.T) {
@@ -76,7 +76,7 @@ func TestErrorsThatAbortATransaction(t *testing.T) {
 		"CLIENT REPLY OFF":       notInMulti,
 		"GET {t}" + long(262144): fmt.Sprintf("ERR GET %q… (262147 bytes): kv: key of 262147 bytes exceeds the limit of 262144", "{t}"+long(61)),
 	} {
-		_, address := start(t, Config{Store: newFakeAt(kv.KeyspaceLevel - 1)})
+		_, address := start(t, Config{Store: newFakeAt(store.KeyspaceLevel - 1)})
 		request := "MULTI\r\nINCR {t}n\r\n" + servertest.Encode(strings.Fields(command)...) + "INCR {t}n\r\nEXEC\r\nEXISTS {t}n\r\n"
 		want := "+OK\r\n+QUEUED\r\n-" + reason + "\r\n+QUEUED\r\n-" + execAborted + reason + "\r\n:0\r\n"
 		if got := servertest.Exchange(t, address, request); got != want {
@@ -122,9 +122,9 @@ func TestATransactionIsOneCall(t *testing.T) {
 
 func TestWatch(t *testing.T) {
 	t.Run("first level", func(t *testing.T) {
-		testWatch(t, kv.FirstLevel, "-CLUSTERDOWN EXEC \"k\": "+router.ErrNotUpgraded.Error()+"; nothing happened, so it may be tried again\r\n")
+		testWatch(t, store.FirstLevel, "-CLUSTERDOWN EXEC \"k\": "+router.ErrNotUpgraded.Error()+"; nothing happened, so it may be tried again\r\n")
 	})
-	t.Run("types", func(t *testing.T) { testWatch(t, kv.TypesLevel, "*2\r\n+OK\r\n+OK\r\n") })
+	t.Run("types", func(t *testing.T) { testWatch(t, store.TypesLevel, "*2\r\n+OK\r\n+OK\r\n") })
 }
 
 func testWatch(t *testing.T, level uint64, twoWrites string) {
@@ -165,7 +165,7 @@ func testWatch(t *testing.T, level uint64, twoWrites string) {
 
 func TestStoreFailureFailsTheWholeTransaction(t *testing.T) {
 	f := newFake()
-	f.verdict = failing(kv.Begin, router.Unknown)
+	f.verdict = failing(store.Begin, router.Unknown)
 	_, address := start(t, Config{Store: f})
 	got := servertest.Exchange(t, address, "MULTI\r\nSET k 1\r\nEXEC\r\n")
 	if want := "+OK\r\n+QUEUED\r\n-UNKNOWN EXEC \"k\": cause; it may or may not take effect, so check before retrying\r\n"; got != want {
@@ -190,7 +190,7 @@ func TestTransactionOfManyShortWritesFitsTheSmallestBudget(t *testing.T) {
 // The estimate decides which transactions fit, so it must not be below the memory that they take.
 func TestEstimateOfAQueuedCommandCoversItsMemory(t *testing.T) {
 	const args = 3
-	size := unsafe.Sizeof(queuedCommand{}) + 2*unsafe.Sizeof(kv.Op{}) + unsafe.Sizeof(kv.Result{}) + args*parser.SliceBytes
+	size := unsafe.Sizeof(queuedCommand{}) + 2*unsafe.Sizeof(store.Op{}) + unsafe.Sizeof(store.Result{}) + args*parser.SliceBytes
 	if estimate := newConn(New(Config{}), nil).queuedBytes(&request{spec: byName["set"], args: make([][]byte, args)}); estimate < int(size) {
 		t.Errorf("a SET counts %d bytes, and takes %d", estimate, size)
 	}
@@ -247,7 +247,7 @@ func TestALongValueUndoesATransaction(t *testing.T) {
 	_, address := start(t, Config{})
 	request := "SETRANGE k 67108863 x\r\nAPPEND k x\r\nMULTI\r\nINCR {k}n\r\nGET k\r\nSTRLEN k\r\nEXEC\r\nEXISTS {k}n\r\n"
 	want := ":67108864\r\n:67108865\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of: " +
-		strings.TrimPrefix(kv.ErrorText(kv.OnlyRanges), "ERR ") + "\r\n:0\r\n"
+		strings.TrimPrefix(store.ErrorText(store.OnlyRanges), "ERR ") + "\r\n:0\r\n"
 	if got := servertest.Exchange(t, address, request); got != want {
 		t.Errorf("%.400q, want %q", got, want)
 	}

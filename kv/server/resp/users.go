@@ -39,7 +39,7 @@ type user struct {
 	*acl.User
 	stored       directory.User
 	unrestricted bool
-	scriptRules  string // for [kv.Op.Rules]
+	scriptRules  string // for [store.Op.Rules]
 }
 
 func newUser(parsed *acl.User, stored directory.User) *user {

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -30,7 +30,7 @@ type fakeDirectory struct {
 // startWithUsers is start for a server that can change users.
 func startWithUsers(t *testing.T, c Config) (*fakeDirectory, string) {
 	d := &fakeDirectory{state: directory.State{Map: testMap().Map}, node: onlyDefaultUser()}
-	d.state.Map.Level = kv.Level
+	d.state.Map.Level = store.Level
 	c.Users, c.Directory = d.node, d
 	_, address := start(t, c)
 	return d, address
@@ -197,7 +197,7 @@ func TestAChangeIsComputedFromTheNewestUsers(t *testing.T) {
 
 func TestUsersWaitForTheirFeatureLevel(t *testing.T) {
 	d, address := startWithUsers(t, Config{})
-	d.state.Map.Level = kv.SessionLevel
+	d.state.Map.Level = store.SessionLevel
 	playOn(t, address, false, []row{
 		{"ACL SETUSER u", "-ERR users need feature level 6, but the cluster is at level 5: " + level.Remedy + "\r\n", ""},
 		{"ACL USERS", "*1\r\n$7\r\ndefault\r\n", ""},

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -22,7 +22,7 @@ type Level struct {
 }
 
 func (v View) levelStatus() Level {
-	s := Level{Level: max(v.Level, kv.FirstLevel)}
+	s := Level{Level: max(v.Level, store.FirstLevel)}
 	for p := range v.Owners {
 		if level := v.partitionLevel(p); level > 0 {
 			s.Level = min(s.Level, level)
@@ -42,7 +42,7 @@ func (v View) levelStatus() Level {
 // partitionLevel returns the feature level of the partition's leader, or zero if it has none.
 func (v View) partitionLevel(p int) uint64 {
 	if replica, has := v.Answers[v.Leader(p)].Replica(p); has {
-		return max(replica.Summary.Level, kv.FirstLevel)
+		return max(replica.Summary.Level, store.FirstLevel)
 	}
 	return 0
 }
@@ -60,7 +60,7 @@ func (s Level) String() string {
 		return ""
 	}
 	text := fmt.Sprintf("feature level %d is blocked by %s; the cluster stays at level %d", s.Newest, strings.Join(blockers, " and "), s.Level)
-	if s.Level < kv.TypesLevel {
+	if s.Level < store.TypesLevel {
 		text += ", without collections, expiry and memory limits"
 	}
 	return text
@@ -85,7 +85,7 @@ func DescribeTrial(holding []ring.NodeID, level uint64) string {
 
 // Holding returns the members that keep the cluster map from reaching a feature level. None can hold the first level.
 func (v View) Holding(level uint64) (holding []ring.NodeID) {
-	if v.Level <= kv.FirstLevel || v.Level >= level {
+	if v.Level <= store.FirstLevel || v.Level >= level {
 		return nil
 	}
 	for _, m := range v.Members {
@@ -110,9 +110,9 @@ func (v View) levelWarnings() (list []string) {
 			limited = append(limited, m.ID)
 		}
 	}
-	if s.Level < kv.TypesLevel && len(limited) > 0 {
+	if s.Level < store.TypesLevel && len(limited) > 0 {
 		list = append(list, fmt.Sprintf("--max-memory is not enforced on %s: it needs feature level %d, and the cluster is at level %d",
-			directory.NodeNames(limited), kv.TypesLevel, s.Level))
+			directory.NodeNames(limited), store.TypesLevel, s.Level))
 	}
 	return list
 }
@@ -122,7 +122,7 @@ func (v View) Below(level uint64) (old, silent []ring.NodeID) {
 	for _, m := range v.Members {
 		if s, answered := v.Answers[m.ID]; !answered {
 			silent = append(silent, m.ID)
-		} else if max(s.Level, kv.FirstLevel) < level {
+		} else if max(s.Level, store.FirstLevel) < level {
 			old = append(old, m.ID)
 		}
 	}

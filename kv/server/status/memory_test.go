@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -68,7 +68,7 @@ func TestAutomaticLimitIsNoWarningAtALowFeatureLevel(t *testing.T) {
 	for _, automatic := range []bool{false, true} {
 		answer := withMemory(512, 100, 0)
 		answer.Process.AutomaticLimit = automatic
-		v := View{Map: ring.Map{Level: kv.FirstLevel, Members: []ring.Member{{ID: 1}}}, Answers: map[ring.NodeID]wire.NodeStatus{1: answer}}
+		v := View{Map: ring.Map{Level: store.FirstLevel, Members: []ring.Member{{ID: 1}}}, Answers: map[ring.NodeID]wire.NodeStatus{1: answer}}
 		if got := v.levelWarnings(); (len(got) == 0) != automatic {
 			t.Errorf("automatic: %v; warnings: %q", automatic, got)
 		}

@@ -4,24 +4,24 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 func TestRepeatsWithoutAFaultAreNoted(t *testing.T) {
-	on := kv.Redelivery{On: true}
+	on := store.Redelivery{On: true}
 	for _, test := range []struct {
-		setting kv.Redelivery
+		setting store.Redelivery
 		process wire.ProcessStatus
 		want    string
 	}{
 		{on, wire.ProcessStatus{ResetDeliveries: 1, StalledDeliveries: 1}, ""},
 		{on, wire.ProcessStatus{ResetDeliveries: 50}, "raise maxIdle to maxTotal), or run 'understudy settings --redeliver except-resets'"},
 		{on, wire.ProcessStatus{StalledDeliveries: 3}, "unread for too long 3 times"},
-		{kv.Redelivery{On: true, AcceptResets: true}, wire.ProcessStatus{ResetDeliveries: 50}, ""},
-		{kv.Redelivery{}, wire.ProcessStatus{ResetDeliveries: 50, StalledDeliveries: 50}, ""},
+		{store.Redelivery{On: true, AcceptResets: true}, wire.ProcessStatus{ResetDeliveries: 50}, ""},
+		{store.Redelivery{}, wire.ProcessStatus{ResetDeliveries: 50, StalledDeliveries: 50}, ""},
 	} {
 		replica := message.Status{Group: 1, Summary: message.Summary{Redelivery: string(test.setting.AppendTo(nil))}}
 		v := View{Answers: map[ring.NodeID]wire.NodeStatus{1: {Recovered: true, Process: test.process, Replicas: []message.Status{replica}}}}

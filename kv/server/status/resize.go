@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -90,7 +90,7 @@ func (v View) countKeys(goal int) (keys, left uint64) {
 		return keys, placed
 	}
 	l := v.newestLayout()
-	if v.Level < kv.AvailabilityLevel { // earlier releases do not count
+	if v.Level < store.AvailabilityLevel { // earlier releases do not count
 		placed = l.Passed
 	}
 	return keys, keysLeft(l, goal, keys, min(placed, keys))
@@ -218,7 +218,7 @@ func (s Cluster) fullNotes() (notes []string) {
 	var zones, fullZones []string
 	memoryFull, diskFull := false, false
 	for _, n := range s.Nodes {
-		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // a lower level does not enforce the limit
+		n.Full = n.Full && s.Level.Level >= store.TypesLevel // a lower level does not enforce the limit
 		hasFullDisk := n.Disk != nil && n.Disk.state >= wire.DiskFull && !n.DirectoryDeleted && !n.LeftBehind
 		memoryFull, diskFull = memoryFull || n.Full, diskFull || hasFullDisk
 		zones = append(zones, n.Zone)

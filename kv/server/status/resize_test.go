@@ -3,7 +3,7 @@ package status
 import (
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -12,7 +12,7 @@ import (
 // The change has passed far more keys than still exist, because most of them have expired.
 func TestKeysLeftAreCountedByTheStores(t *testing.T) {
 	v := View{Map: ring.Map{
-		Level: kv.AvailabilityLevel, Owners: [][]ring.NodeID{{1}, {1}}, Added: 1, Resize: ring.Resize{Partitions: 2, From: 1, Epoch: 5},
+		Level: store.AvailabilityLevel, Owners: [][]ring.NodeID{{1}, {1}}, Added: 1, Resize: ring.Resize{Partitions: 2, From: 1, Epoch: 5},
 	}}
 	v.Answers = map[ring.NodeID]wire.NodeStatus{1: {
 		Coordinator: wire.CoordinatorStatus{Layout: ring.Layout{Number: 9, Epoch: 5, Count: 1, Next: 2, Until: "k", Passed: 5000}},

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // OldLockAge is the age from which a lock needs attention. Failovers and ordinary rounds take much less time.
@@ -31,7 +31,7 @@ type Rounds struct {
 
 // roundsStatus returns nil if the feature level is too low for rounds.
 func (v View) roundsStatus() *Rounds {
-	if v.Level < kv.KeyspaceLevel {
+	if v.Level < store.KeyspaceLevel {
 		return nil
 	}
 	s := &Rounds{Coordinator: v.Leader(0)}

@@ -1,8 +1,8 @@
 package status
 
 import (
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -15,9 +15,9 @@ func (v View) EvictionSetting() (setting eviction.Setting, known bool) {
 }
 
 // Redelivery is like [View.EvictionSetting], for the setting of redelivery.
-func (v View) Redelivery() (setting kv.Redelivery, known bool) {
+func (v View) Redelivery() (setting store.Redelivery, known bool) {
 	summary, known := v.firstPartition()
-	setting, err := kv.DecodeRedelivery([]byte(summary.Redelivery))
+	setting, err := store.DecodeRedelivery([]byte(summary.Redelivery))
 	return setting, known && err == nil
 }
 

@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -189,7 +189,7 @@ func (v View) directoryNotes() []string {
 		return nil
 	}
 	remedy := "run 'understudy settings --directory-placement matched'"
-	if v.Level < kv.FidelityLevel {
+	if v.Level < store.FidelityLevel {
 		remedy = "complete the upgrade, and then " + remedy
 	}
 	return []string{"the directory group tolerates fewer failures than the partitions: " + remedy}

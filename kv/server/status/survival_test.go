@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/eviction"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -34,7 +34,7 @@ func (c zonedCluster) view(t testing.TB) View {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Epoch, m.Level = 2, kv.Level
+	m.Epoch, m.Level = 2, store.Level
 	v := View{Answers: map[ring.NodeID]wire.NodeStatus{}}.WithMap(m)
 	v.Map = v.Goal
 	for _, id := range MemberIDs(m) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -19,7 +19,7 @@ type warning struct {
 func (s Cluster) warnings() []string {
 	list := []string{}
 	for _, n := range s.Nodes {
-		n.Full = n.Full && s.Level.Level >= kv.TypesLevel // below that level, levelWarnings reports that the limit is not enforced
+		n.Full = n.Full && s.Level.Level >= store.TypesLevel // below that level, levelWarnings reports that the limit is not enforced
 		list = append(list, n.warnings()...)
 	}
 	list = append(list, s.clusterModeWarnings()...)

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -48,7 +48,7 @@ type clientActor struct {
 	serial  uint64
 	running bool
 	key     int
-	op      kv.Op
+	op      store.Op
 	cancel  func()
 }
 
@@ -92,12 +92,12 @@ func (l *clientActor) ask(ctx actors.Context) {
 	l.serial++
 	l.running = true
 	l.key = int(ctx.Rand() % uint64(len(l.keys)))
-	l.op = kv.Op{Kind: kv.Put, Key: l.name(), Value: fmt.Appendf(nil, "%d:%d", l.number, l.serial)}
+	l.op = store.Op{Kind: store.Put, Key: l.name(), Value: fmt.Appendf(nil, "%d:%d", l.number, l.serial)}
 	switch {
 	case float64(ctx.Rand()%1000) < 1000*l.plan.Reads:
-		l.op = kv.Op{Kind: kv.Get, Key: l.name()}
+		l.op = store.Op{Kind: store.Get, Key: l.name()}
 	case l.key%2 == 1:
-		l.op = kv.Op{Kind: kv.Add, Key: l.name(), Delta: 1}
+		l.op = store.Op{Kind: store.Add, Key: l.name(), Delta: 1}
 	}
 	if ctx.Rand()%8 == 0 {
 		l.chooseServer(ctx)
@@ -111,14 +111,14 @@ func (l *clientActor) name() []byte {
 	return fmt.Appendf(nil, "%d-%d", l.key, l.keys[l.key].generation)
 }
 
-func (l *clientActor) answered(ctx actors.Context, r kv.Result) {
+func (l *clientActor) answered(ctx actors.Context, r store.Result) {
 	switch {
 	case r.Code == 0:
 		l.refused++
 		l.process.Fail()
 		l.chooseServer(ctx)
 		return
-	case l.op.Kind == kv.Get:
+	case l.op.Kind == store.Get:
 		l.reads++
 	default:
 		l.writes++
@@ -131,7 +131,7 @@ func (l *clientActor) outcomeUnknown() {
 	l.lost++
 	l.process.OutcomeUnknown()
 	k := &l.keys[l.key]
-	if l.op.Kind == kv.Get || string(l.op.Key) != string(l.name()) {
+	if l.op.Kind == store.Get || string(l.op.Key) != string(l.name()) {
 		return
 	}
 	if k.open++; k.open == maxOpenWrites {

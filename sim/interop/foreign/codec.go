@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -18,7 +18,7 @@ type request struct{ command }
 // effect and never will.
 type response struct {
 	serial uint64
-	result kv.Result
+	result store.Result
 }
 
 // The tags of messages between nodes.
@@ -74,7 +74,7 @@ func (codec) Decode(b []byte) (actors.Message, error) {
 		return request{c}, err
 	case responseTag:
 		r := response{serial: d.number()}
-		r.result = kv.Result{Code: kv.Code(d.number()), Number: int64(d.number()), Value: d.bytes()}
+		r.result = store.Result{Code: store.Code(d.number()), Number: int64(d.number()), Value: d.bytes()}
 		return r, d.end()
 	case wantedTag:
 		w := snapshotRequest{raft.Index(d.number()), raft.Term(d.number())}

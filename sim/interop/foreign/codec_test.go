@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -33,8 +33,8 @@ func TestRecords(t *testing.T) {
 func TestMessages(t *testing.T) {
 	for _, want := range []actors.Message{
 		Packet{Bytes: []byte("m")},
-		request{command{client: 3, serial: 300, op: kv.Op{Kind: kv.Add, Key: []byte("k"), Delta: -1}}},
-		response{serial: 300, result: kv.Result{Code: kv.OK, Number: -7, Value: []byte("v")}},
+		request{command{client: 3, serial: 300, op: store.Op{Kind: store.Add, Key: []byte("k"), Delta: -1}}},
+		response{serial: 300, result: store.Result{Code: store.OK, Number: -7, Value: []byte("v")}},
 		snapshotRequest{index: 7, term: 2},
 		image{anywhere, []byte("state")},
 	} {
@@ -65,7 +65,7 @@ func TestLastSaveWins(t *testing.T) {
 
 func TestState(t *testing.T) {
 	m := newMachine()
-	put := command{client: 1, serial: 4, op: kv.Op{Kind: kv.Put, Key: []byte("k"), Value: []byte("v")}}
+	put := command{client: 1, serial: 4, op: store.Op{Kind: store.Put, Key: []byte("k"), Value: []byte("v")}}
 	m.apply(entry(1, 1, string(put.appendTo(nil))))
 	got, err := decodeMachine(m.encode())
 	if err != nil || !reflect.DeepEqual(got, m) {

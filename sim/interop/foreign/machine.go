@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
 // A command is a client's operation on the map. A client has one command at a time, and numbers its commands.
 type command struct {
 	client, serial uint64
-	op             kv.Op
+	op             store.Op
 }
 
 func (c command) appendTo(b []byte) []byte {
@@ -29,7 +29,7 @@ func (c command) appendTo(b []byte) []byte {
 func decodeCommand(b []byte) (command, error) {
 	d := decoder{rest: b}
 	c := command{client: d.number(), serial: d.number()}
-	c.op = kv.Op{Kind: kv.Kind(d.number()), Key: d.bytes(), Value: d.bytes(), Delta: int64(d.number())}
+	c.op = store.Op{Kind: store.Kind(d.number()), Key: d.bytes(), Value: d.bytes(), Delta: int64(d.number())}
 	return c, d.end()
 }
 
@@ -47,36 +47,36 @@ func newMachine() *machine {
 }
 
 // apply applies e. If e holds a command that was not applied before, apply returns the command and its result.
-func (m *machine) apply(e raft.Entry) (command, kv.Result, bool) {
+func (m *machine) apply(e raft.Entry) (command, store.Result, bool) {
 	h := fnv.New64a()
 	h.Write(binary.LittleEndian.AppendUint64(nil, m.hash))
 	h.Write(e.Data)
 	m.applied, m.hash = e.Index, h.Sum64()
 	c, err := decodeCommand(e.Data)
 	if err != nil || c.serial <= m.serials[c.client] {
-		return command{}, kv.Result{}, false // a leader's empty entry, or a duplicate
+		return command{}, store.Result{}, false // a leader's empty entry, or a duplicate
 	}
 	m.serials[c.client] = c.serial
 	return c, m.change(c.op), true
 }
 
-func (m *machine) change(op kv.Op) kv.Result {
+func (m *machine) change(op store.Op) store.Result {
 	key := string(op.Key)
-	if op.Kind == kv.Put {
+	if op.Kind == store.Put {
 		m.values[key] = string(op.Value)
-		return kv.Result{Code: kv.OK}
+		return store.Result{Code: store.OK}
 	}
 	old, _ := strconv.ParseInt(m.values[key], 10, 64) // an absent key counts as 0
 	m.values[key] = strconv.FormatInt(old+op.Delta, 10)
-	return kv.Result{Code: kv.OK, Number: old + op.Delta}
+	return store.Result{Code: store.OK, Number: old + op.Delta}
 }
 
-func (m *machine) read(key []byte) kv.Result {
+func (m *machine) read(key []byte) store.Result {
 	value, there := m.values[string(key)]
 	if !there {
-		return kv.Result{Code: kv.Absent}
+		return store.Result{Code: store.Absent}
 	}
-	return kv.Result{Code: kv.OK, Value: []byte(value)}
+	return store.Result{Code: store.OK, Value: []byte(value)}
 }
 
 // encode returns the encoded state, with keys and clients in sorted order.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -254,7 +254,7 @@ type read struct {
 // serve starts a client's command, or refuses it.
 func (n *node) serve(ctx actors.Context, from actors.Ref, c command) {
 	var taken bool
-	if c.op.Kind == kv.Get {
+	if c.op.Kind == store.Get {
 		taken = n.beginRead(ctx, from, c)
 	} else {
 		taken = n.core.Propose(c.appendTo(nil))

@@ -11,10 +11,10 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // Name is the name of the workload.
@@ -61,18 +61,18 @@ func Run(w *driver.Workload) {
 }
 
 func turnOnRedelivery(w *driver.Workload) bool {
-	setting := kv.Redelivery{On: true, Scope: scope.Scope{Prefixes: []string{w.Name + ":"}}}
+	setting := store.Redelivery{On: true, Scope: scope.Scope{Prefixes: []string{w.Name + ":"}}}
 	var operator *client.Client
 	w.Wait(func() { operator = w.Operator() })
 	return w.Eventually(func() bool {
 		done := make(chan struct{})
-		call := &client.Call{Ops: []kv.Op{kv.SetRedeliveryOp(setting, scope.AllParts)}, Partition: router.Everywhere}
+		call := &client.Call{Ops: []store.Op{store.SetRedeliveryOp(setting, scope.AllParts)}, Partition: router.Everywhere}
 		call.Done = func(*client.Call) { close(done) }
 		w.Wait(func() {
 			operator.Submit([]*client.Call{call})
 			<-done
 		})
-		return call.Err == nil && call.Results[0].Code == kv.OK
+		return call.Err == nil && call.Results[0].Code == store.OK
 	})
 }
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -40,7 +40,7 @@ func newUnevenCluster(t *testing.T) (*unevenCluster, adminRun) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Epoch, m.Level = 2, kv.Level
+	m.Epoch, m.Level = 2, store.Level
 	c := &unevenCluster{scriptedCluster: &scriptedCluster{m: m}}
 	r := adminRun{adminFlags{wait: waitLimit(time.Hour)}, c, &c.out, &c.out}
 	r.Timeout = time.Minute

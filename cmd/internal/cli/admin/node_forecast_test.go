@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // newZonedCluster returns a cluster whose nodes are in the zones a, a, b and c.
@@ -22,7 +22,7 @@ func newZonedCluster(t *testing.T) limitedCluster {
 func TestPredictionsAreOnlyNotes(t *testing.T) {
 	for asJSON, want := range map[bool]string{false: "NOTE  the cluster would survive", true: `"healing":"too few nodes"`} {
 		cluster := newZonedCluster(t)
-		cluster.m.Level = kv.Level
+		cluster.m.Level = store.Level
 		var out strings.Builder
 		err := statusReport{asJSON: asJSON, check: true}.run(t.Context(), &out, cluster)
 		if err != nil || !strings.Contains(out.String(), want) || !strings.Contains(out.String(), "node 4 is alone in zone") {

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -17,10 +17,10 @@ func TestHeal(t *testing.T) {
 		forced bool
 		says   string
 	}{
-		{"4", kv.FidelityLevel, true, "some moves will wait for free memory"},
-		{"3", kv.FidelityLevel, false, "node 3 is working"},
-		{"9", kv.FidelityLevel, false, "has no node 9"},
-		{"4", kv.FidelityLevel - 1, false, "needs feature level 18"},
+		{"4", store.FidelityLevel, true, "some moves will wait for free memory"},
+		{"3", store.FidelityLevel, false, "node 3 is working"},
+		{"9", store.FidelityLevel, false, "has no node 9"},
+		{"4", store.FidelityLevel - 1, false, "needs feature level 18"},
 	} {
 		cluster := limitedCluster{newScriptedCluster(t), 34 << 20}
 		cluster.m.Level, cluster.silent = c.level, []ring.NodeID{4}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -64,10 +64,10 @@ func TestStatusNamesWhatBlocksTheLevel(t *testing.T) {
 		silent, old []ring.NodeID
 		says, lacks string
 	}{
-		{kv.FirstLevel, []ring.NodeID{4}, nil, "is blocked by node 4 (no answer", "reject writes"},
-		{kv.FirstLevel, []ring.NodeID{4}, nil, "WARNING  --max-memory is not enforced on nodes 1, 2 and 3", "NOTE"},
-		{kv.TypesLevel - 1, nil, []ring.NodeID{2}, "is blocked by node 2 (older release", "WARNING  feature level"},
-		{kv.Level, []ring.NodeID{4}, nil, "reject writes", "feature level"},
+		{store.FirstLevel, []ring.NodeID{4}, nil, "is blocked by node 4 (no answer", "reject writes"},
+		{store.FirstLevel, []ring.NodeID{4}, nil, "WARNING  --max-memory is not enforced on nodes 1, 2 and 3", "NOTE"},
+		{store.TypesLevel - 1, nil, []ring.NodeID{2}, "is blocked by node 2 (older release", "WARNING  feature level"},
+		{store.Level, []ring.NodeID{4}, nil, "reject writes", "feature level"},
 	} {
 		cluster := limitedCluster{newScriptedCluster(t), 1 << 20}
 		cluster.m.Level, cluster.silent, cluster.old = c.level, c.silent, c.old

@@ -13,9 +13,9 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -38,7 +38,7 @@ type scriptedCluster struct {
 
 // onTrial returns a change that makes node 2 hold the cluster at the level before the newest.
 func onTrial(old []ring.NodeID, silent ...ring.NodeID) func(*scriptedCluster) {
-	return func(c *scriptedCluster) { c.m.Level, c.holding, c.old, c.silent = kv.Level-1, 2, old, silent }
+	return func(c *scriptedCluster) { c.m.Level, c.holding, c.old, c.silent = store.Level-1, 2, old, silent }
 }
 
 // Submit fails all calls, because a scripted cluster has no stores.
@@ -81,7 +81,7 @@ func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.No
 		return s, client.ErrUnavailable
 	}
 	if !slices.Contains(c.old, id) {
-		s.Level, s.HoldsLevel = kv.Level, id == c.holding
+		s.Level, s.HoldsLevel = store.Level, id == c.holding
 	}
 	for _, other := range c.m.Members {
 		if other.ID != id && (id == c.cut || other.ID == c.cut) {
@@ -166,7 +166,7 @@ func TestAdminVerbs(t *testing.T) {
 	// single gives the cluster one partition, which the master, node 1, leads.
 	single := func(then script) script {
 		return func(c *scriptedCluster) {
-			c.m.Level, c.m.SentinelMaster, c.m.Owners, c.m.DirectoryOwners = kv.Level, 1, [][]ring.NodeID{{1, 2, 3}}, []ring.NodeID{3, 2, 1}
+			c.m.Level, c.m.SentinelMaster, c.m.Owners, c.m.DirectoryOwners = store.Level, 1, [][]ring.NodeID{{1, 2, 3}}, []ring.NodeID{3, 2, 1}
 			c.m.MasterEpoch = c.m.Epoch
 			for i := range c.m.Members {
 				c.m.Members[i].Standalone = fmt.Sprintf("n%d:6379", i+1)
@@ -230,7 +230,7 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "lead behind", first: single(func(c *scriptedCluster) { c.behind = 2 }), do: change(lead, "2"), code: 1, says: "is behind"},
 		{name: "lead cut off", first: single(func(c *scriptedCluster) { c.cut = 2 }), do: change(lead, "2"), code: 1, says: "cannot reach nodes 1 and 3"},
 		{name: "lead before the upgrade", do: change(lead, "2"), code: 1, says: "needs feature level 12"},
-		{name: "lead with several partitions", first: func(c *scriptedCluster) { c.m.Level, c.m.Members[1].Standalone = kv.Level, "n2:6379" },
+		{name: "lead with several partitions", first: func(c *scriptedCluster) { c.m.Level, c.m.Members[1].Standalone = store.Level, "n2:6379" },
 			do: change(lead, "2"), changes: true, says: "node 2 is the Sentinel master; the leaders stay spread"},
 		{name: "avoid", first: healthy, do: change(avoid, "1"), flags: wait, later: handOver, changes: true,
 			says: "avoiding node 1…rebalancing leaders: partition 0…only if no other node can"},
@@ -266,19 +266,19 @@ func TestAdminVerbs(t *testing.T) {
 			flags: wait, later: reachGoal, changes: true, says: "loses data…to drop…all replicas are on their assigned nodes"},
 
 		{name: "old nodes", first: static([]ring.NodeID{2, 3}), do: upgrade(), says: "level 1 of…older release is running on nodes 2 and 3"},
-		{name: "upgrade ends", do: upgrade(), flags: wait, later: func(c *scriptedCluster) { c.m.Level = kv.Level },
+		{name: "upgrade ends", do: upgrade(), flags: wait, later: func(c *scriptedCluster) { c.m.Level = store.Level },
 			says: "raising partitions 0-3…is complete"},
 		{name: "trial", first: onTrial(nil), do: upgrade(), flags: wait, says: "current, with --hold-level…on trial: --hold-level on node 2"},
 		{name: "a new feature on trial", first: onTrial(nil), code: 1, says: "on trial, so make it permanent with 'understudy upgrade --finish'",
 			do: func(r adminRun, ctx context.Context) error {
-				_, err := r.requireLevel(ctx, "a feature", kv.Level)
+				_, err := r.requireLevel(ctx, "a feature", store.Level)
 				return err
 			}},
 		{name: "finish", first: onTrial(nil), do: adminRun.finishUpgrade, flags: wait, changes: true, says: "trial has ended…is complete"},
 		{name: "finish, dry", first: onTrial(nil), do: adminRun.finishUpgrade, flags: dry, says: "would rise…on trial"},
 		{name: "finish too early", first: onTrial([]ring.NodeID{3}), do: adminRun.finishUpgrade, code: 1, says: "older release is running on node 3"},
 		{name: "finish with a node down", first: onTrial(nil, 4), do: adminRun.finishUpgrade, code: 1, says: "no answer from node 4"},
-		{name: "finish twice", first: func(c *scriptedCluster) { c.m.Level, c.holding = kv.Level, 2 }, do: adminRun.finishUpgrade,
+		{name: "finish twice", first: func(c *scriptedCluster) { c.m.Level, c.holding = store.Level, 2 }, do: adminRun.finishUpgrade,
 			says: "no upgrade is on trial…is complete"},
 		{name: "without", first: static(nil, 3), do: upgrade("3"), flags: wait, changes: true, says: "started without node 3…replace or remove them"},
 		{name: "without, dry", first: static(nil, 3), do: upgrade("3"), flags: dry, says: "would start"},

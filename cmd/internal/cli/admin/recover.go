@@ -17,12 +17,12 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/recovery"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -357,7 +357,7 @@ func describeLoss(p recovery.Plan) (text string) {
 	if len(p.Layout) > 0 && !complete {
 		text += "keys that a change of the partition count has moved to a partition that is not complete MAY BE LOST, however old they are\n"
 	}
-	if p.Map.Level >= kv.KeyspaceLevel && p.Map.Span() > 1 && !complete {
+	if p.Map.Level >= store.KeyspaceLevel && p.Map.Span() > 1 && !complete {
 		text += "commands, transactions and scripts across partitions MAY BE TORN: kept in one partition and lost in another\n"
 		if p.Partitions[0].Outcome != recovery.Complete {
 			text += "partition 0 records their outcomes, so even a complete partition may lose its share of the last ones\n"

@@ -14,9 +14,9 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -48,9 +48,9 @@ func (f *replicaFlags) add(cmd *cobra.Command) {
 func (f *replicaFlags) run(cmd *cobra.Command, do func(replicaRun, status.View) error) error {
 	return f.WithObserver(cmd.Context(), cmd.ErrOrStderr(), func(_ context.Context, c *router.Client) error {
 		v := status.Observe(cmd.Context(), c)
-		if v.Level < kv.FidelityLevel {
+		if v.Level < store.FidelityLevel {
 			return fmt.Errorf("%s needs feature level %d, but the cluster has level %d: see 'understudy upgrade'",
-				cli.NameOf(cmd), kv.FidelityLevel, v.Level)
+				cli.NameOf(cmd), store.FidelityLevel, v.Level)
 		}
 		forward := c.Spawn("operator", func(actors.Ref) actors.Actor { return forwarder{} })
 		r := replicaRun{nodes: c, timeout: f.Timeout, out: cmd.OutOrStdout(), json: f.json}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -129,7 +129,7 @@ Only command-line flags change settings. Their environment variables are ignored
 					"the keys of the others. Give applications that had separate masters different database numbers")
 			}
 			if s.Directory != 0 {
-				if _, err := r.requireLevel(ctx, "--directory-placement", kv.FidelityLevel); err != nil {
+				if _, err := r.requireLevel(ctx, "--directory-placement", store.FidelityLevel); err != nil {
 					return err
 				}
 			}
@@ -156,34 +156,34 @@ func (r adminRun) showSettings(ctx context.Context) error { return r.printSettin
 
 // changeInPartitions changes a setting that the partitions hold, in all of them at once, and then reads it. With --dry-run it only
 // reads it.
-func (r adminRun) changeInPartitions(ctx context.Context, name string, change kv.Op, read kv.Kind) (kv.Result, error) {
-	level := kv.Command{Ops: []kv.Op{change}}.Level()
+func (r adminRun) changeInPartitions(ctx context.Context, name string, change store.Op, read store.Kind) (store.Result, error) {
+	level := store.Command{Ops: []store.Op{change}}.Level()
 	if _, err := r.requireLevel(ctx, name, level); err != nil {
-		return kv.Result{}, err
+		return store.Result{}, err
 	}
 	if !r.dryRun {
 		if _, err := r.call(ctx, change, router.Everywhere); err != nil {
-			return kv.Result{}, err
+			return store.Result{}, err
 		}
 	}
-	return r.call(ctx, kv.Op{Kind: read}, 0)
+	return r.call(ctx, store.Op{Kind: read}, 0)
 }
 
 // call runs an operation without keys.
-func (r adminRun) call(ctx context.Context, op kv.Op, partition int) (kv.Result, error) {
+func (r adminRun) call(ctx context.Context, op store.Op, partition int) (store.Result, error) {
 	done := make(chan struct{})
-	c := &client.Call{Ops: []kv.Op{op}, Partition: partition, Linearizable: true, Timeout: r.Timeout, Done: func(*client.Call) { close(done) }}
+	c := &client.Call{Ops: []store.Op{op}, Partition: partition, Linearizable: true, Timeout: r.Timeout, Done: func(*client.Call) { close(done) }}
 	r.cluster.Submit([]*client.Call{c})
 	select {
 	case <-ctx.Done():
-		return kv.Result{}, ctx.Err()
+		return store.Result{}, ctx.Err()
 	case <-done:
 	}
 	switch {
 	case c.Err != nil:
-		return kv.Result{}, fmt.Errorf("%w. It is safe to repeat the command; see 'understudy status'", c.Err)
-	case c.Results[0].Code != kv.OK:
-		return kv.Result{}, errors.New(kv.ErrorText(c.Results[0].Code))
+		return store.Result{}, fmt.Errorf("%w. It is safe to repeat the command; see 'understudy status'", c.Err)
+	case c.Results[0].Code != store.OK:
+		return store.Result{}, errors.New(store.ErrorText(c.Results[0].Code))
 	}
 	return c.Results[0], nil
 }

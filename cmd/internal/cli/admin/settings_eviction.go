@@ -9,10 +9,10 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/message"
 )
 
@@ -50,7 +50,7 @@ func (f *evictionFlags) parse(flags *pflag.FlagSet) (evictionChange, error) {
 }
 
 func (r adminRun) setEviction(ctx context.Context, c evictionChange) error {
-	result, err := r.changeInPartitions(ctx, "eviction", kv.SetEvictionOp(c.setting, c.parts), kv.GetEviction)
+	result, err := r.changeInPartitions(ctx, "eviction", store.SetEvictionOp(c.setting, c.parts), store.GetEviction)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (r adminRun) warnOfEmptyScope(ctx context.Context, s eviction.Setting) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	_, err := r.call(ctx, kv.Op{Kind: kv.Size}, router.Everywhere) // waits until every leader has applied the setting
+	_, err := r.call(ctx, store.Op{Kind: store.Size}, router.Everywhere) // waits until every leader has applied the setting
 	for ; err == nil && ctx.Err() == nil; cli.Sleep(ctx, 50*time.Millisecond) {
 		state := status.Observe(ctx, r.cluster).EvictionScope()
 		if state == message.ScopeEmpty {

@@ -8,13 +8,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 const (
 	redeliverFlag = "redeliver"
-	// exceptResets is the value of that flag for [kv.Redelivery.AcceptResets].
+	// exceptResets is the value of that flag for [store.Redelivery.AcceptResets].
 	exceptResets = "except-resets"
 )
 
@@ -26,7 +26,7 @@ type redeliveryFlags struct {
 
 // A redeliveryChange replaces some parts of the setting of redelivery. The zero value changes nothing.
 type redeliveryChange struct {
-	setting kv.Redelivery
+	setting store.Redelivery
 	parts   scope.Parts
 }
 
@@ -57,7 +57,7 @@ func (r adminRun) setRedelivery(ctx context.Context, c redeliveryChange) error {
 	if c.setting.AcceptResets {
 		name = "--redeliver " + exceptResets
 	}
-	result, err := r.changeInPartitions(ctx, name, kv.SetRedeliveryOp(c.setting, c.parts), kv.GetRedelivery)
+	result, err := r.changeInPartitions(ctx, name, store.SetRedeliveryOp(c.setting, c.parts), store.GetRedelivery)
 	if err != nil {
 		return err
 	}
@@ -82,14 +82,14 @@ type RedeliveryStatus struct {
 }
 
 // NewRedeliveryStatus describes a setting.
-func NewRedeliveryStatus(r kv.Redelivery) *RedeliveryStatus {
+func NewRedeliveryStatus(r store.Redelivery) *RedeliveryStatus {
 	return &RedeliveryStatus{On: r.On, AcceptResets: r.AcceptResets, ScopeStatus: newScopeStatus(r.Scope), keys: r.Scope}
 }
 
 // Setting is the inverse of [NewRedeliveryStatus], for a status that was decoded from JSON.
-func (s *RedeliveryStatus) Setting() (kv.Redelivery, error) {
+func (s *RedeliveryStatus) Setting() (store.Redelivery, error) {
 	keys, err := s.scope(redeliverFlag)
-	return kv.Redelivery{On: s.On, AcceptResets: s.AcceptResets, Scope: keys}, err
+	return store.Redelivery{On: s.On, AcceptResets: s.AcceptResets, Scope: keys}, err
 }
 
 // String continues the lines of [SettingsStatus].

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // scopeFlags are the three flags that confine a setting to some keys.
@@ -56,13 +56,13 @@ func (f *scopeFlags) parseDatabases() (bits uint16, err error) {
 	if len(list) == 1 && strings.EqualFold(list[0], "all") {
 		return 0, nil
 	}
-	invalid := fmt.Errorf("--%s-databases %q: list numbers from 0 to %d, or write all", f.stem, strings.Join(list, ","), kv.Databases-1)
+	invalid := fmt.Errorf("--%s-databases %q: list numbers from 0 to %d, or write all", f.stem, strings.Join(list, ","), store.Databases-1)
 	if len(list) == 0 {
 		return 0, invalid
 	}
 	for _, text := range list {
 		db, err := strconv.ParseUint(strings.TrimSpace(text), 10, 8)
-		if err != nil || db >= kv.Databases {
+		if err != nil || db >= store.Databases {
 			return 0, invalid
 		}
 		bits |= 1 << db
@@ -110,7 +110,7 @@ func newScopeStatus(s scope.Scope) ScopeStatus {
 // scope is the inverse of newScopeStatus.
 func (s ScopeStatus) scope(stem string) (keys scope.Scope, err error) {
 	for _, db := range s.Databases {
-		if db < 0 || db >= kv.Databases {
+		if db < 0 || db >= store.Databases {
 			return keys, fmt.Errorf("there is no database %d", db)
 		}
 		keys.Databases |= 1 << db

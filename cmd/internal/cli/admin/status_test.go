@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -109,7 +109,7 @@ func TestStatusOldLocks(t *testing.T) {
 			return wire.NodeStatus{Recovered: true, Replicas: []message.Status{r}, Coordinator: wire.CoordinatorStatus{RoundAge: c.round}}
 		}
 		v := status.View{
-			Map:     ring.Map{Level: kv.KeyspaceLevel, Owners: [][]ring.NodeID{{1}, {2, 3}}},
+			Map:     ring.Map{Level: store.KeyspaceLevel, Owners: [][]ring.NodeID{{1}, {2, 3}}},
 			Answers: map[ring.NodeID]wire.NodeStatus{1: node(0, raft.Leader, 0), 2: node(1, raft.Leader, c.leader), 3: node(1, raft.Follower, c.follower)},
 		}
 		if c.down {

@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -136,7 +136,7 @@ func (r adminRun) reportUpgrade(ctx context.Context, remains func(clusterView) b
 // checkStartWithout returns an error if the directory group cannot start without the excepted nodes, or if it would be
 // unsafe.
 func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
-	old, silent := v.Below(kv.FirstLevel + 1)
+	old, silent := v.Below(store.FirstLevel + 1)
 	if strangers := ring.Without(excepted, status.MemberIDs(v.Map)); len(strangers) > 0 {
 		return fmt.Errorf("the cluster has no %s", directory.NodeNames(strangers))
 	}
@@ -156,7 +156,7 @@ func (v clusterView) checkStartWithout(excepted []ring.NodeID) error {
 
 // newestLevel returns the highest feature level that this binary or any node supports.
 func (v clusterView) newestLevel() uint64 {
-	level := uint64(kv.Level)
+	level := uint64(store.Level)
 	for _, s := range v.Answers {
 		level = max(level, s.Level)
 	}
@@ -222,12 +222,12 @@ func newUpgradeStatus(v clusterView) upgradeStatus {
 	b := v.untilUpgraded()
 	s := upgradeStatus{
 		Done: b == backlog{}, Pending: b.activity,
-		Level: max(v.Level, kv.FirstLevel), NewestLevel: v.newestLevel(), Directory: v.Bootstrapped(),
+		Level: max(v.Level, store.FirstLevel), NewestLevel: v.newestLevel(), Directory: v.Bootstrapped(),
 	}
 	for _, m := range v.Members {
 		n := nodeLevel{ID: m.ID, Address: m.Address}
 		if answer, answered := v.Answers[m.ID]; answered {
-			n.Level, n.Holds = max(answer.Level, kv.FirstLevel), answer.HoldsLevel
+			n.Level, n.Holds = max(answer.Level, store.FirstLevel), answer.HoldsLevel
 		}
 		s.Nodes = append(s.Nodes, n)
 	}

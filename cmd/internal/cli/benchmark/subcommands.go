@@ -12,8 +12,8 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/bench"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/node"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -64,8 +64,8 @@ func validateCatchUp(f *bench.CatchUp) error {
 		return fmt.Errorf("--value-bytes %v: choose 16B to 1MiB", f.Value)
 	case f.Size < f.Value:
 		return fmt.Errorf("--size %v: choose a size larger than --value-bytes", f.Size)
-	case f.Long != 0 && (f.Long < f.Value || f.Long > kv.MaxLongBytes):
-		return fmt.Errorf("--long %v: choose %v (the size of one append) to %v", f.Long, f.Value, bench.ByteSize(kv.MaxLongBytes))
+	case f.Long != 0 && (f.Long < f.Value || f.Long > store.MaxLongBytes):
+		return fmt.Errorf("--long %v: choose %v (the size of one append) to %v", f.Long, f.Value, bench.ByteSize(store.MaxLongBytes))
 	case f.Writes < 0:
 		return fmt.Errorf("--writes %d: choose 0 or more", f.Writes)
 	case f.Quiet <= 0:

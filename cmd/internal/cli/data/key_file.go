@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 // addKeyFile lets a subcommand take its first argument from a file. Linux limits an argument to 128 KiB, which is less than the
@@ -42,9 +42,9 @@ func readKey(path string) (string, error) {
 		return "", err
 	}
 	defer file.Close()
-	key, err := io.ReadAll(io.LimitReader(file, kv.MaxKeyBytes+1))
-	if len(key) > kv.MaxKeyBytes {
-		return "", fmt.Errorf("the key in %s exceeds the limit of %d bytes", path, kv.MaxKeyBytes)
+	key, err := io.ReadAll(io.LimitReader(file, store.MaxKeyBytes+1))
+	if len(key) > store.MaxKeyBytes {
+		return "", fmt.Errorf("the key in %s exceeds the limit of %d bytes", path, store.MaxKeyBytes)
 	}
 	return string(key), err
 }

@@ -9,8 +9,8 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/server"
+	"github.com/understudy-kv/understudy/kv/store"
 )
 
 func TestTheLongestKeyComesFromAFile(t *testing.T) {
@@ -25,14 +25,14 @@ func TestTheLongestKeyComesFromAFile(t *testing.T) {
 		command, want string
 		code          int
 	}{
-		{kv.MaxKeyBytes, "put 1", "", cli.ExitOK},
-		{kv.MaxKeyBytes, "incr 4", "5\n", cli.ExitOK},
-		{kv.MaxKeyBytes, "cas 5 6", "", cli.ExitOK},
-		{kv.MaxKeyBytes - 1, "get", "no such key", 1},
-		{kv.MaxKeyBytes + 1, "get", "exceeds the limit of 262144 bytes", 1},
-		{kv.MaxKeyBytes, "get other", "wrong number of arguments", cli.ExitUsage},
-		{kv.MaxKeyBytes, "get", "6\n", cli.ExitOK},
-		{kv.MaxKeyBytes, "del", "", cli.ExitOK},
+		{store.MaxKeyBytes, "put 1", "", cli.ExitOK},
+		{store.MaxKeyBytes, "incr 4", "5\n", cli.ExitOK},
+		{store.MaxKeyBytes, "cas 5 6", "", cli.ExitOK},
+		{store.MaxKeyBytes - 1, "get", "no such key", 1},
+		{store.MaxKeyBytes + 1, "get", "exceeds the limit of 262144 bytes", 1},
+		{store.MaxKeyBytes, "get other", "wrong number of arguments", cli.ExitUsage},
+		{store.MaxKeyBytes, "get", "6\n", cli.ExitOK},
+		{store.MaxKeyBytes, "del", "", cli.ExitOK},
 	} {
 		if err := os.WriteFile(path, []byte(strings.Repeat("k", step.keyBytes)), 0o600); err != nil {
 			t.Fatal(err)

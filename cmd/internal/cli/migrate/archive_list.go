@@ -14,9 +14,9 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/archive"
 	"github.com/understudy-kv/understudy/kv/importer"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -71,14 +71,14 @@ func verifyArchive(ctx context.Context, dir string, out, errs io.Writer, asJSON 
 		return err
 	}
 	bar := stepBar{ctx: ctx, line: cli.NewStatusLine(errs)}
-	var previous *kv.Store
+	var previous *store.Store
 	verified, err := a.Verify(archive.VerifyOptions{
-		Empty: func(int) *kv.Store {
+		Empty: func(int) *store.Store {
 			if previous != nil {
 				previous = nil
 				runtime.GC() // frees the last partition before the next one is loaded
 			}
-			previous = kv.New()
+			previous = store.New()
 			return previous
 		},
 		Progress: func(base, bases int, replaying bool) archive.Progress {

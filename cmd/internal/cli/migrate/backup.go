@@ -15,12 +15,12 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -115,7 +115,7 @@ func newBackupReport(file string, result backup.Result) *backupReport {
 func (r *backupReport) addStoredSettings(result backup.Result) {
 	setting, _ := eviction.Decode([]byte(result.Eviction)) // a store holds only valid settings
 	r.Settings.Eviction, r.Settings.Notifications = admin.NewEvictionStatus(setting), new(result.Notifications.String())
-	redelivery, _ := kv.DecodeRedelivery([]byte(result.Redelivery))
+	redelivery, _ := store.DecodeRedelivery([]byte(result.Redelivery))
 	r.Settings.Redelivery = admin.NewRedeliveryStatus(redelivery)
 }
 

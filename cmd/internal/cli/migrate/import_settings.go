@@ -13,23 +13,23 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
-	"github.com/understudy-kv/understudy/kv"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/importer"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // appSettings are the settings on which applications depend. Unlike the replication factor, they suit a cluster of any size.
 type appSettings struct {
 	sentinelNames []string
-	rules         admin.RuleEdits // only of a backup
-	clusterMap    ring.Map        // only of a cluster
-	autoRules     *bool           // nil if the backup has no such setting
-	redelivery    *kv.Redelivery  // likewise
+	rules         admin.RuleEdits   // only of a backup
+	clusterMap    ring.Map          // only of a cluster
+	autoRules     *bool             // nil if the backup has no such setting
+	redelivery    *store.Redelivery // likewise
 	// hasStored is false for the backup of an earlier release, which lacks the other fields.
 	hasStored     bool
 	eviction      eviction.Setting
@@ -85,45 +85,45 @@ func readSavedSettings(path string) (appSettings, error) {
 func readClusterSettings(ctx context.Context, c *client.Client) (s appSettings, err error) {
 	m := c.Map()
 	s.sentinelNames, s.hasStored = m.Settings.MasterNames(), true
-	s.clusterMap, s.redelivery = m.Map, new(kv.Redelivery)
-	if m.Level >= kv.RedeliveryLevel {
-		result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetRedelivery}, 0)
+	s.clusterMap, s.redelivery = m.Map, new(store.Redelivery)
+	if m.Level >= store.RedeliveryLevel {
+		result, err := runSettingOp(ctx, c, store.Op{Kind: store.GetRedelivery}, 0)
 		if err != nil {
 			return s, err
 		}
 		*s.redelivery, _ = result.Redelivery() // a store holds only valid settings
 	}
-	if m.Level >= kv.StandaloneLevel {
-		result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetNotifications}, 0)
+	if m.Level >= store.StandaloneLevel {
+		result, err := runSettingOp(ctx, c, store.Op{Kind: store.GetNotifications}, 0)
 		if err != nil {
 			return s, err
 		}
 		s.notifications = result.Notifications()
 	}
-	if m.Level < kv.AvailabilityLevel {
+	if m.Level < store.AvailabilityLevel {
 		return s, nil
 	}
-	result, err := runSettingOp(ctx, c, kv.Op{Kind: kv.GetEviction}, 0)
+	result, err := runSettingOp(ctx, c, store.Op{Kind: store.GetEviction}, 0)
 	if err == nil {
 		s.eviction, err = result.Eviction()
 	}
 	return s, err
 }
 
-func runSettingOp(ctx context.Context, c *client.Client, op kv.Op, partition int) (kv.Result, error) {
+func runSettingOp(ctx context.Context, c *client.Client, op store.Op, partition int) (store.Result, error) {
 	done := make(chan struct{})
-	call := &client.Call{Ops: []kv.Op{op}, Partition: partition, Linearizable: true, Done: func(*client.Call) { close(done) }}
+	call := &client.Call{Ops: []store.Op{op}, Partition: partition, Linearizable: true, Done: func(*client.Call) { close(done) }}
 	c.Submit([]*client.Call{call})
 	select {
 	case <-ctx.Done():
-		return kv.Result{}, importer.ErrInterrupted
+		return store.Result{}, importer.ErrInterrupted
 	case <-done:
 	}
 	switch {
 	case call.Err != nil:
-		return kv.Result{}, call.Err
-	case call.Results[0].Code != kv.OK:
-		return kv.Result{}, errors.New(kv.ErrorText(call.Results[0].Code))
+		return store.Result{}, call.Err
+	case call.Results[0].Code != store.OK:
+		return store.Result{}, errors.New(store.ErrorText(call.Results[0].Code))
 	}
 	return call.Results[0], nil
 }
@@ -165,17 +165,17 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 		}
 	}
 	if s.hasStored && s.notifications != current.notifications {
-		if _, err := runSettingOp(ctx, c, kv.SetNotificationsOp(s.notifications), router.Everywhere); err != nil {
+		if _, err := runSettingOp(ctx, c, store.SetNotificationsOp(s.notifications), router.Everywhere); err != nil {
 			return fmt.Errorf("notify-keyspace-events: %w", err)
 		}
 	}
 	if s.hasStored && !reflect.DeepEqual(s.eviction, current.eviction) {
-		if _, err := runSettingOp(ctx, c, kv.SetEvictionOp(s.eviction, eviction.AllParts), router.Everywhere); err != nil {
+		if _, err := runSettingOp(ctx, c, store.SetEvictionOp(s.eviction, eviction.AllParts), router.Everywhere); err != nil {
 			return fmt.Errorf("the eviction policy: %w", err)
 		}
 	}
 	if s.redelivery != nil && !reflect.DeepEqual(s.redelivery, current.redelivery) {
-		if _, err := runSettingOp(ctx, c, kv.SetRedeliveryOp(*s.redelivery, scope.AllParts), router.Everywhere); err != nil {
+		if _, err := runSettingOp(ctx, c, store.SetRedeliveryOp(*s.redelivery, scope.AllParts), router.Everywhere); err != nil {
 			return fmt.Errorf("redelivery: %w", err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -18,18 +18,18 @@ var (
 	replica = actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}
 )
 
-func requestOf(kinds ...kv.Kind) message.Request {
-	var c kv.Command
+func requestOf(kinds ...store.Kind) message.Request {
+	var c store.Command
 	for _, kind := range kinds {
-		c.Ops = append(c.Ops, kv.Op{Kind: kind, Key: []byte("key")})
+		c.Ops = append(c.Ops, store.Op{Kind: kind, Key: []byte("key")})
 	}
 	return message.Request{Read: !c.IsWrite(), Body: c.AppendTo(nil)}
 }
 
-func replyOf(verdict kv.Verdict, codes ...kv.Code) message.Response {
-	r := kv.Reply{Verdict: verdict}
+func replyOf(verdict store.Verdict, codes ...store.Code) message.Response {
+	r := store.Reply{Verdict: verdict}
 	for _, code := range codes {
-		r.Results = append(r.Results, kv.Result{Code: code})
+		r.Results = append(r.Results, store.Result{Code: code})
 	}
 	return message.Response{Outcome: message.Done, Body: r.AppendTo(nil)}
 }
@@ -55,28 +55,28 @@ func countsOf(from actors.NodeID, to string, q message.Request, p message.Respon
 }
 
 func TestRequests(t *testing.T) {
-	get := requestOf(kv.Get)
+	get := requestOf(store.Get)
 	for i, c := range []struct {
 		from    actors.NodeID
 		to      string
 		request message.Request
 		want    string
 	}{
-		{client, replica.Name, requestOf(kv.Get, kv.Exists), "read=2"},
+		{client, replica.Name, requestOf(store.Get, store.Exists), "read=2"},
 		{client, replica.Name, message.Request{Read: true, Reached: 1, Body: get.Body}, "replica_read=1"},
 		{client, "detour", message.Request{Read: true, Target: &replica, Body: get.Body}, "read=1"},
-		{client, replica.Name, requestOf(kv.Begin, kv.Require, kv.Put), "write=1"},
-		{client, replica.Name, requestOf(kv.Join), "write=1"},
+		{client, replica.Name, requestOf(store.Begin, store.Require, store.Put), "write=1"},
+		{client, replica.Name, requestOf(store.Join), "write=1"},
 		{client, wire.CoordinatorName, get, "cross_partition_read=1"},
-		{client, wire.CoordinatorName, requestOf(kv.Put, kv.Put), "cross_partition_write=2"},
+		{client, wire.CoordinatorName, requestOf(store.Put, store.Put), "cross_partition_write=2"},
 		{2, replica.Name, get, ""},
 		{client, replica.Name, requestOf(), ""},
-		{client, replica.Name, requestOf(kv.Piece), ""},
-		{client, replica.Name, requestOf(kv.Size, kv.GetEviction), ""},
+		{client, replica.Name, requestOf(store.Piece), ""},
+		{client, replica.Name, requestOf(store.Size, store.GetEviction), ""},
 		{client, message.PeerName(wire.DirectoryGroup), get, ""},
 		{client, wire.Name, get, ""},
 	} {
-		if got := countsOf(c.from, c.to, c.request, replyOf(kv.Applied)); got != c.want {
+		if got := countsOf(c.from, c.to, c.request, replyOf(store.Applied)); got != c.want {
 			t.Errorf("case %d: counted %q, want %q", i, got, c.want)
 		}
 	}
@@ -87,14 +87,14 @@ func TestResponses(t *testing.T) {
 		response message.Response
 		want     string
 	}{
-		{replyOf(kv.Applied, kv.Mismatch, kv.WrongType), "write=2"},
-		{replyOf(kv.Applied, kv.OK, kv.OutOfMemory), "write=2 out_of_memory=1"},
-		{replyOf(kv.Applied, kv.OK, kv.MissingScript), "write=1 incomplete=1"},
-		{replyOf(kv.Applied, kv.OK, kv.TooLarge), "write=1 incomplete=1"},
-		{replyOf(kv.Invalid), "write=2 invalid=2"},
-		{replyOf(kv.Denied), "write=2 denied=2"},
-		{replyOf(kv.WindowFull), "overloaded=2"},
-		{replyOf(kv.StaleSerial), ""},
+		{replyOf(store.Applied, store.Mismatch, store.WrongType), "write=2"},
+		{replyOf(store.Applied, store.OK, store.OutOfMemory), "write=2 out_of_memory=1"},
+		{replyOf(store.Applied, store.OK, store.MissingScript), "write=1 incomplete=1"},
+		{replyOf(store.Applied, store.OK, store.TooLarge), "write=1 incomplete=1"},
+		{replyOf(store.Invalid), "write=2 invalid=2"},
+		{replyOf(store.Denied), "write=2 denied=2"},
+		{replyOf(store.WindowFull), "overloaded=2"},
+		{replyOf(store.StaleSerial), ""},
 		{message.Response{Outcome: message.Done, Download: 1, Length: 9}, "write=2"},
 		{message.Response{Outcome: message.Done, Length: 9}, "incomplete=2"},
 		{message.Response{Outcome: message.NotLeader}, "redirected=2"},
@@ -103,7 +103,7 @@ func TestResponses(t *testing.T) {
 		{message.Response{Outcome: message.Overloaded, Body: []byte(message.DiskFull)}, "write=2 disk_full=2"},
 		{message.Response{Outcome: message.Parked}, ""},
 	} {
-		if got := countsOf(client, replica.Name, requestOf(kv.Put, kv.Put), c.response); got != c.want {
+		if got := countsOf(client, replica.Name, requestOf(store.Put, store.Put), c.response); got != c.want {
 			t.Errorf("case %d: counted %q, want %q", i, got, c.want)
 		}
 	}
@@ -113,11 +113,11 @@ func TestTimeRunsFromTheFirstCopy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := NewMeter()
 		for range 2 {
-			m.Received(client, replica, requestOf(kv.Put, kv.Put))
+			m.Received(client, replica, requestOf(store.Put, store.Put))
 			m.Sent(client, message.Response{Outcome: message.Working})
 			time.Sleep(time.Second)
 		}
-		m.Sent(client, replyOf(kv.Applied, kv.OK, kv.OutOfMemory))
+		m.Sent(client, replyOf(store.Applied, store.OK, store.OutOfMemory))
 		var got wire.ProcessStatus
 		m.Totals().Summarize(&got)
 		want := wire.ProcessStatus{GoWrites: wire.Latency{Count: 2, Time: 4 * time.Second}, GoFailures: 1}
@@ -128,7 +128,7 @@ func TestTimeRunsFromTheFirstCopy(t *testing.T) {
 }
 
 func TestUnansweredRequestsAreForgotten(t *testing.T) {
-	m, q, p := NewMeter(), requestOf(kv.Get), replyOf(kv.Applied, kv.OK)
+	m, q, p := NewMeter(), requestOf(store.Get), replyOf(store.Applied, store.OK)
 	for q.ID = range 3 * maxPending {
 		m.Received(client, replica, q)
 	}
@@ -141,7 +141,7 @@ func TestUnansweredRequestsAreForgotten(t *testing.T) {
 }
 
 func BenchmarkGet(b *testing.B) {
-	var q, p actors.Message = requestOf(kv.Get), replyOf(kv.Applied, kv.OK)
+	var q, p actors.Message = requestOf(store.Get), replyOf(store.Applied, store.OK)
 	m := NewMeter()
 	b.ReportAllocs()
 	for b.Loop() {

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -35,7 +35,7 @@ type request struct {
 }
 
 // describe reports false for a request that does no work for an application, such as a search for the leader. It counts
-// commands like [kv.Store.Calls], because the encoding of a batch does not show which keys belong to one caller.
+// commands like [store.Store.Calls], because the encoding of a batch does not show which keys belong to one caller.
 func describe(to actors.Ref, q *message.Request) (r request, isWork bool) {
 	if q.Target != nil {
 		to = *q.Target
@@ -55,12 +55,12 @@ func describe(to actors.Ref, q *message.Request) (r request, isWork bool) {
 	default:
 		r.kind = read
 	}
-	for kind := range kv.KindsIn(q.Body) {
+	for kind := range store.KindsIn(q.Body) {
 		switch {
-		case kind == kv.Piece:
+		case kind == store.Piece:
 			return r, true
-		case kind == kv.Begin || kind == kv.Require: // they only frame and guard other operations
-		case kind == kv.Size || kind.IsControl(): // sessions, backups and settings use them
+		case kind == store.Begin || kind == store.Require: // they only frame and guard other operations
+		case kind == store.Size || kind.IsControl(): // sessions, backups and settings use them
 		default:
 			r.commands++
 		}

@@ -1,7 +1,7 @@
 package goclients
 
 import (
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/raft/message"
 )
@@ -42,12 +42,12 @@ func (p Problem) String() string {
 }
 
 var (
-	verdictProblems = map[kv.Verdict]Problem{
-		kv.Misplaced: redirected, kv.WindowFull: overloaded, kv.Crowded: overloaded, kv.Early: incomplete, kv.PiecesLost: incomplete,
-		kv.SessionExpired: unknown, kv.Forgotten: replyLost, kv.Invalid: invalid, kv.Denied: denied,
+	verdictProblems = map[store.Verdict]Problem{
+		store.Misplaced: redirected, store.WindowFull: overloaded, store.Crowded: overloaded, store.Early: incomplete, store.PiecesLost: incomplete,
+		store.SessionExpired: unknown, store.Forgotten: replyLost, store.Invalid: invalid, store.Denied: denied,
 	}
-	resultProblems = map[kv.Code]Problem{
-		kv.Elsewhere: redirected, kv.MissingScript: incomplete, kv.OutOfMemory: outOfMemory, kv.DiskFull: diskFull, kv.Internal: internal,
+	resultProblems = map[store.Code]Problem{
+		store.Elsewhere: redirected, store.MissingScript: incomplete, store.OutOfMemory: outOfMemory, store.DiskFull: diskFull, store.Internal: internal,
 	}
 )
 
@@ -65,18 +65,18 @@ func (t *Totals) countProblems(commands uint64, p *message.Response) (answered u
 	case isPlainReply(p.Body):
 		return commands
 	}
-	reply, err := kv.DecodeReply(p.Body)
+	reply, err := store.DecodeReply(p.Body)
 	if problem, found := verdictProblems[reply.Verdict]; found {
 		return t.countAll(commands, problem)
 	}
-	if err != nil || reply.Verdict != kv.Applied { // such as a late copy, whose client has the reply already
+	if err != nil || reply.Verdict != store.Applied { // such as a late copy, whose client has the reply already
 		return 0
 	}
 	answered = commands
 	for i := range reply.Results {
 		code := reply.Results[i].Code
 		problem, found := resultProblems[code]
-		if code == kv.TooLarge && commands > 1 { // it has not fitted into its batch
+		if code == store.TooLarge && commands > 1 { // it has not fitted into its batch
 			problem, found = incomplete, true
 		}
 		if found {
@@ -95,7 +95,7 @@ func deniedCommands(p *message.Response) (commands uint64) {
 	case message.Denied:
 		return 1
 	case message.Done:
-		reply, _ := kv.DecodeReply(p.Body) // this node has encoded it
+		reply, _ := store.DecodeReply(p.Body) // this node has encoded it
 		for i := range reply.Results {
 			if reply.Results[i].Denial().Reason != 0 {
 				commands++
@@ -132,16 +132,16 @@ func problemOfRefusal(p *message.Response) Problem {
 	return unknown
 }
 
-// isPlainReply reports whether an encoded [kv.Reply] surely has no problem, without the allocations of decoding it. The first
-// field of a reply is its verdict, and the first field of a result is [kv.TooLarge] for all codes of problems.
+// isPlainReply reports whether an encoded [store.Reply] surely has no problem, without the allocations of decoding it. The first
+// field of a reply is its verdict, and the first field of a result is [store.TooLarge] for all codes of problems.
 func isPlainReply(body []byte) bool {
 	const resultField = 2
 	reply := field.NewReader(body)
-	if !reply.Next() || kv.Verdict(reply.Byte()) != kv.Applied {
+	if !reply.Next() || store.Verdict(reply.Byte()) != store.Applied {
 		return false
 	}
 	for reply.Next() && reply.Number == resultField {
-		if result := field.NewReader(reply.Bytes()); result.Next() && kv.Code(result.Byte()) == kv.TooLarge {
+		if result := field.NewReader(reply.Bytes()); result.Next() && store.Code(result.Byte()) == store.TooLarge {
 			return false
 		}
 	}

@@ -1,16 +1,16 @@
 package parser
 
 import (
-	"github.com/understudy-kv/understudy/kv"
+	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
 // The limits of a command. Package resp exports and documents them.
 const (
 	MaxInlineBytes  = 64 << 10
-	MaxArguments    = kv.MaxLargeArgs
-	MaxBulkBytes    = kv.MaxLargeValueBytes
-	MaxRequestBytes = kv.MaxLargeCommandBytes
+	MaxArguments    = store.MaxLargeArgs
+	MaxBulkBytes    = store.MaxLargeValueBytes
+	MaxRequestBytes = store.MaxLargeCommandBytes
 	MaxSkippedBytes = 512 << 20
 )
 
