@@ -5,7 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/eviction"
-	"github.com/understudy-kv/understudy/kv/internal/functions"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/kv/store"

@@ -25,7 +25,16 @@
 //	importer          import from Redis
 //	backup, archive   copies of a running cluster
 //	recovery          offline repair after the loss of a majority
-//	internal          parts that other modules cannot import
+//
+// The folder internal has the parts that other modules cannot import:
+//
+//	access       users and their permissions
+//	coordinator  two-phase commit across partitions
+//	data         the table of keys, and the formats of values
+//	placement    the planners of balancing, zones and prefix rules
+//	scripting    the Lua interpreter and function libraries
+//
+// docs/internals/packages.md lists all packages.
 //
 // The names in this package are aliases for programs that were written before the store had its own folder.
 //

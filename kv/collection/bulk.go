@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 

@@ -3,7 +3,7 @@ package collection
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 

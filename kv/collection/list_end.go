@@ -3,7 +3,7 @@ package collection
 import (
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
 )
 
 // A listEnd is a page at one end of a list. It may be empty.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/balance"
-	"github.com/understudy-kv/understudy/kv/internal/rules"
+	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/rules"
 	"github.com/understudy-kv/understudy/ring"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/balance"
-	"github.com/understudy-kv/understudy/kv/internal/related"
+	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/related"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"

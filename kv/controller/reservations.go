@@ -1,7 +1,7 @@
 package controller
 
 import (
-	"github.com/understudy-kv/understudy/kv/internal/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )

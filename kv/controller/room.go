@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv/internal/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )

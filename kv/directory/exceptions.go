@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/zones"
+	"github.com/understudy-kv/understudy/kv/internal/placement/zones"
 	"github.com/understudy-kv/understudy/ring"
 )
 

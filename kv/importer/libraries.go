@@ -11,9 +11,9 @@ import (
 	"sync"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/functions"
-	"github.com/understudy-kv/understudy/kv/internal/libraryroom"
-	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/internal/data/rdb"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/libraryroom"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"

@@ -1,6 +1,6 @@
 package importer
 
-import "github.com/understudy-kv/understudy/kv/internal/rdb"
+import "github.com/understudy-kv/understudy/kv/internal/data/rdb"
 
 // dataBytes estimates what a key counts toward a node's memory limit. It follows the store's own estimate, and a test
 // compares the two.

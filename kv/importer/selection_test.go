@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv/importer"
-	"github.com/understudy-kv/understudy/kv/internal/rdb"
+	"github.com/understudy-kv/understudy/kv/internal/data/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/servertest"
 	"github.com/understudy-kv/understudy/kv/server"
 )

@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv/internal/gate"
+	"github.com/understudy-kv/understudy/kv/internal/access/gate"
 	"github.com/understudy-kv/understudy/raft"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/functions"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
 )
 
 // A group that has lost entries may have older function libraries than the other groups, or none. So if any group may have lost

@@ -4,7 +4,7 @@ import (
 	"encoding/base64"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )

@@ -5,8 +5,8 @@ import (
 	"math/bits"
 
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/internal/data/longstring"
 	"github.com/understudy-kv/understudy/kv/internal/level"
-	"github.com/understudy-kv/understudy/kv/internal/longstring"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/geo"
+	"github.com/understudy-kv/understudy/kv/internal/data/geo"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 

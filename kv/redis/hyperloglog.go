@@ -1,8 +1,8 @@
 package redis
 
 import (
-	"github.com/understudy-kv/understudy/kv/internal/category"
-	"github.com/understudy-kv/understudy/kv/internal/hyperloglog"
+	"github.com/understudy-kv/understudy/kv/internal/access/category"
+	"github.com/understudy-kv/understudy/kv/internal/data/hyperloglog"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 

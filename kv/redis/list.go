@@ -6,7 +6,7 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv/internal/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 

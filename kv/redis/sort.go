@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/category"
+	"github.com/understudy-kv/understudy/kv/internal/access/category"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 )
 

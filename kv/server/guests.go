@@ -8,7 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/hollywood"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv/internal/gate"
+	"github.com/understudy-kv/understudy/kv/internal/access/gate"
 )
 
 // newGate returns the gate for the Go clients that log in as users. It passes their permitted messages to deliver.

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/disk"
 	"github.com/understudy-kv/understudy/actors/hollywood"
 	"github.com/understudy-kv/understudy/actors/tcp"
-	"github.com/understudy-kv/understudy/kv/internal/gate"
+	"github.com/understudy-kv/understudy/kv/internal/access/gate"
 	"github.com/understudy-kv/understudy/kv/server/admin"
 	"github.com/understudy-kv/understudy/kv/server/internal/balancer"
 	"github.com/understudy-kv/understudy/kv/server/internal/goclients"

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )

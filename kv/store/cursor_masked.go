@@ -3,7 +3,7 @@ package store
 import (
 	"math/bits"
 
-	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
 	"github.com/understudy-kv/understudy/ring"
 )
 

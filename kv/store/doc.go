@@ -6,7 +6,7 @@
 //
 // A store remembers the replies of recent commands, so that a command that is in the log twice runs once (see
 // [Session]). A snapshot is encoded while the store keeps running, and is loaded elsewhere (see [Snapshot] and [Loader]).
-// The keys and values themselves, with their indexes, are in the package store/internal/table.
+// The keys and values themselves, with their indexes, are in the package kv/internal/data/table.
 //
 // To follow a write, read [Store.Apply] in store.go, then Store.runOne in operation.go, and then keyspace.set in
 // keyspace.go.

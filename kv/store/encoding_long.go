@@ -4,8 +4,8 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/compact"
-	"github.com/understudy-kv/understudy/kv/internal/longstring"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/longstring"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 

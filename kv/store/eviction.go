@@ -6,8 +6,8 @@ import (
 	"iter"
 
 	"github.com/understudy-kv/understudy/kv/eviction"
-	"github.com/understudy-kv/understudy/kv/internal/mix"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv/eviction"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/kv/notify"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 

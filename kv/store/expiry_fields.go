@@ -2,7 +2,7 @@ package store
 
 import (
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
 // The fields of a hash expire by the rules of expiry.go. Commands see a view of the hash that hides the fields whose

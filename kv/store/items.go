@@ -5,8 +5,8 @@ import (
 	"iter"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/table"
-	"github.com/understudy-kv/understudy/kv/internal/unconfirmed"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/unconfirmed"
 )
 
 // An Item is a key with its value. It refers to the store's memory, and must not be changed.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/removals"
+	"github.com/understudy-kv/understudy/kv/internal/data/removals"
 )
 
 func newTypedClient(t *testing.T) *client {

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/functions"
 	"github.com/understudy-kv/understudy/kv/internal/level"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
 	"github.com/understudy-kv/understudy/ring"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv/internal/functions"
-	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
 )
 
 // Every store holds all function libraries, so that a call names only its function, and replays with the code that it first ran.

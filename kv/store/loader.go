@@ -8,8 +8,8 @@ import (
 	"math"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/removals"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/removals"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/raft/field"
 )
 

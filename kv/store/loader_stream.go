@@ -1,6 +1,6 @@
 package store
 
-import "github.com/understudy-kv/understudy/kv/internal/table"
+import "github.com/understudy-kv/understudy/kv/internal/data/table"
 
 // Stream makes the loader pass each key to yield instead of storing it, so that it needs memory only for the largest
 // value. It must be called before the first piece. The items are as from [Store.Items], but they lack the unconfirmed

@@ -3,7 +3,7 @@ package store
 import (
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv/internal/functions"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 

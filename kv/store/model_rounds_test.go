@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/removals"
+	"github.com/understudy-kv/understudy/kv/internal/data/removals"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/ring"
 )

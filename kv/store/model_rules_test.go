@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/mix"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
 // This file has the rules that [TestModel] checks after each entry, apart from its data.

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 

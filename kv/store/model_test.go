@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 

@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/compact"
-	"github.com/understudy-kv/understudy/kv/internal/functions"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
 )

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/ring"
 )
 

@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"encoding/binary"
 
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/raft/field"
 )

@@ -1,6 +1,6 @@
 package store
 
-import "github.com/understudy-kv/understudy/kv/internal/table"
+import "github.com/understudy-kv/understudy/kv/internal/data/table"
 
 // This file records how old the results of a read are. A session then need not move beyond that stamp, and a read across
 // partitions can skip its second pass.

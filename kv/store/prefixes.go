@@ -4,8 +4,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv/internal/related"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
+	"github.com/understudy-kv/understudy/kv/internal/placement/related"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/ring"
 )

@@ -3,7 +3,7 @@ package store
 import (
 	"bytes"
 
-	"github.com/understudy-kv/understudy/kv/internal/functions"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
 )
 
 // A program keeps a copy of the function libraries in its own store. Every use compares the copy's digest with partition 0, in the

@@ -3,8 +3,8 @@ package store
 import (
 	"encoding/binary"
 
-	"github.com/understudy-kv/understudy/kv/internal/removals"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/removals"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/ring"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/removals"
+	"github.com/understudy-kv/understudy/kv/internal/data/removals"
 	"github.com/understudy-kv/understudy/ring"
 )
 

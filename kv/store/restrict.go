@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/field"
 )

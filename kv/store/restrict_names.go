@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/understudy-kv/understudy/kv/internal/category"
+	"github.com/understudy-kv/understudy/kv/internal/access/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 

@@ -1,6 +1,6 @@
 package store
 
-import "github.com/understudy-kv/understudy/kv/internal/table"
+import "github.com/understudy-kv/understudy/kv/internal/data/table"
 
 // A trial is a scratch store in which a replica tries the operations of a step before that is logged. It is not
 // replicated, and its results are only guesses: the coordinator trusts nothing but the results of a [Step].

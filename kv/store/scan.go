@@ -4,8 +4,8 @@ import (
 	"math"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv/internal/mix"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/raft/scale"
 )

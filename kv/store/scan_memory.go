@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/kv/internal/mix"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
 // A scan visits keys in byte order, and its cursor has room only for the hash of a key. Two things could keep it from ending,

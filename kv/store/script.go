@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/acl"
-	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 

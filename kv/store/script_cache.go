@@ -3,9 +3,9 @@ package store
 import (
 	"bytes"
 
-	"github.com/understudy-kv/understudy/kv/internal/lua"
-	"github.com/understudy-kv/understudy/kv/internal/mix"
-	"github.com/understudy-kv/understudy/kv/internal/scriptcache"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/scriptcache"
 )
 
 // An operation names its script by a hash, and the store keeps the texts. If a text is missing, the store answers

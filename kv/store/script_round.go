@@ -1,8 +1,8 @@
 package store
 
 import (
-	"github.com/understudy-kv/understudy/kv/internal/compact"
-	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 

@@ -1,7 +1,7 @@
 package store
 
 import (
-	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 

@@ -3,10 +3,10 @@ package store
 import (
 	"fmt"
 
-	"github.com/understudy-kv/understudy/kv/internal/acl"
-	"github.com/understudy-kv/understudy/kv/internal/lua"
-	"github.com/understudy-kv/understudy/kv/internal/mix"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 )

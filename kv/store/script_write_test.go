@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/lua"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 

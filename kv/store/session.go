@@ -4,7 +4,7 @@ import (
 	"container/list"
 	"maps"
 
-	"github.com/understudy-kv/understudy/kv/internal/mix"
+	"github.com/understudy-kv/understudy/kv/internal/data/mix"
 )
 
 // sessions is what a store remembers of its clients.

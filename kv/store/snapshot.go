@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
 // The parts of an encoded state that [Snapshot] and [Loader] must agree about. The

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
 // all reads c to its end in pieces of limit bytes.

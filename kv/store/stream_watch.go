@@ -2,7 +2,7 @@ package store
 
 import (
 	"github.com/understudy-kv/understudy/kv/collection"
-	"github.com/understudy-kv/understudy/kv/internal/table"
+	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
 // In Redis, the consumers of a stream do not fail a WATCH of that stream, and event stores rely on this when they append. Their

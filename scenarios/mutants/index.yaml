@@ -544,11 +544,11 @@
   checks: [TestReceiveQueueIsNotFixedWhileItsReaderWaits]
 - id: HM01
   bug: a move that can never begin keeps a lost replica off an empty node
-  package: kv/internal/balance
+  package: kv/internal/placement/balance
   checks: [TestLostReplicaTakesTheDestinationOfAHopelessMove]
 - id: HM02
   bug: balancing cancels the only copy that can replace a lost replica
-  package: kv/internal/balance
+  package: kv/internal/placement/balance
   checks: [TestReliefKeepsTheDestinationThatHealingNeeds]
 - id: HM03
   bug: the prediction of healing lets an optional move fill a node
@@ -584,7 +584,7 @@
   checks: [TestDirectoryGroupKeepsItsLiveReplicasWhenTwoDisksFill]
 - id: HM10
   bug: a partition whose only reachable replica is damaged counts as empty
-  package: kv/internal/balance
+  package: kv/internal/placement/balance
   checks: [TestPartitionWithoutAWorkingOwnerHasTheAverageWeight]
 - id: HM11
   bug: moves count on eviction although the policy covers too few keys
@@ -2404,11 +2404,11 @@
   frontend: true
 - id: WX04
   bug: WATCH misses a forgotten removal of a key that has moved
-  package: kv/internal/removals
+  package: kv/internal/data/removals
   checks: [TestNoWriteIsMissed]
 - id: WX05
   bug: WATCH misses a key that was created before a move, and removed and forgotten after it
-  package: kv/internal/removals
+  package: kv/internal/data/removals
   checks: [TestAKeyThatMovesBeforeItsRemovalIsNotMissed]
 - id: WX06
   bug: a lock on all keys removes all expired keys in one entry
@@ -3376,7 +3376,7 @@
   checks: [TestFinishedReplyDoesNotWaitForPendingMemory]
 - id: SL06
   bug: a snapshot frees all deleted records at its end
-  package: kv/internal/table
+  package: kv/internal/data/table
   checks: [TestSnapshotFreesDeletedRecordsAsItReads]
 - id: SL07
   bug: one follower without space stops all pops
@@ -3551,11 +3551,11 @@
   checks: [TestSimulatedApplicationKeepsOnlyItsQueueTogether]
 - id: PR15
   bug: idleness removes a rule that has keys
-  package: kv/internal/rules
+  package: kv/internal/placement/rules
   checks: [TestRuleMustSaveMoreThanItCosts]
 - id: PR16
   bug: rules chase a shifting load
-  package: kv/internal/rules
+  package: kv/internal/placement/rules
   checks: [TestShiftingLoadPartsNoRules]
 - id: PT01
   bug: a node that was out of service never accepts standalone clients again

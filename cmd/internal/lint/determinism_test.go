@@ -21,11 +21,11 @@ import (
 // is handed to them.
 var deterministic = []string{
 	"actors", "raft/field", "raft", "raft/journal", "raft/snapshot", "raft/peer", "kv/store", "ring", "kv/node", "kv/wire", "kv/router",
-	"raft/internal/members", "raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/acl",
-	"kv/internal/portable", "kv/internal/geo", "kv/internal/hyperloglog", "kv/internal/rdb", "raft/scale", "raft/waits",
-	"kv/internal/table", "kv/internal/mix", "kv/internal/category", "kv/internal/longstring",
-	"kv/internal/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/detour", "kv/internal/reach", "kv/internal/related", "kv/internal/rules",
-	"kv/internal/balance", "kv/internal/zones", "kv/internal/gate", "kv/internal/functions", "kv/internal/waitable",
+	"raft/internal/members", "raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/access/acl",
+	"kv/internal/data/portable", "kv/internal/data/geo", "kv/internal/data/hyperloglog", "kv/internal/data/rdb", "raft/scale", "raft/waits",
+	"kv/internal/data/table", "kv/internal/data/mix", "kv/internal/access/category", "kv/internal/data/longstring",
+	"kv/internal/scripting/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/detour", "kv/internal/placement/reach", "kv/internal/placement/related", "kv/internal/placement/rules",
+	"kv/internal/placement/balance", "kv/internal/placement/zones", "kv/internal/access/gate", "kv/internal/scripting/functions", "kv/internal/waitable",
 	"kv/internal/coordinator", "kv/internal/space", "kv/backup", "kv/archive",
 	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report",
 }
@@ -38,7 +38,7 @@ var shells = []string{"kv/router/client.go", "kv/router/network.go", "kv/router/
 	"sim/campaign/runner.go", "sim/shrink/runner.go"}
 
 // locking lists the packages that may use locks, because several goroutines call them in production. All other rules apply.
-var locking = []string{"kv/internal/gate"}
+var locking = []string{"kv/internal/access/gate"}
 
 // forbiddenImports lead to clocks, chance, scheduling or the outside.
 var forbiddenImports = []string{

@@ -10,7 +10,7 @@ import (
 // On some processors, the compiler fuses a multiplication with a later addition, which changes the rounding. A
 // conversion forbids that. Most machines that run the tests never fuse, so this test reads the source.
 func TestReplicasRoundEveryProduct(t *testing.T) {
-	for _, pkg := range load(t, root+"/kv/internal/portable", root+"/kv/internal/geo", root+"/kv/internal/hyperloglog", root+"/kv/internal/lua") {
+	for _, pkg := range load(t, root+"/kv/internal/data/portable", root+"/kv/internal/data/geo", root+"/kv/internal/data/hyperloglog", root+"/kv/internal/scripting/lua") {
 		isVariableFloat := func(e ast.Expr) bool {
 			v := pkg.TypesInfo.Types[e]
 			basic, ok := v.Type.Underlying().(*types.Basic)

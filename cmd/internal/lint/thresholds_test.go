@@ -13,7 +13,7 @@ import (
 
 // serverPackages are the packages whose thresholds a simulation must reach.
 var serverPackages = []string{
-	"kv/store", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser", "kv/internal/table",
+	"kv/store", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser", "kv/internal/data/table",
 	"kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
 	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/snapshot", "raft/internal/waitlist",
 }

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/kv/internal/acl"
-	"github.com/understudy-kv/understudy/kv/internal/category"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
+	"github.com/understudy-kv/understudy/kv/internal/access/category"
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 

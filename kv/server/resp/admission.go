@@ -3,7 +3,7 @@ package resp
 import (
 	"cmp"
 
-	"github.com/understudy-kv/understudy/kv/internal/acl"
+	"github.com/understudy-kv/understudy/kv/internal/access/acl"
 	"github.com/understudy-kv/understudy/ring"
 )
 

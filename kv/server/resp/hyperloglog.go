@@ -1,6 +1,6 @@
 package resp
 
-import "github.com/understudy-kv/understudy/kv/internal/hyperloglog"
+import "github.com/understudy-kv/understudy/kv/internal/data/hyperloglog"
 
 // PFSELFTEST
 func testHyperLogLogs(r *request) {

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/understudy-kv/understudy/kv/internal/lua"
-	"github.com/understudy-kv/understudy/kv/internal/scriptcache"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/lua"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/scriptcache"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/internal/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
 )

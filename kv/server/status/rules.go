@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/rules"
+	"github.com/understudy-kv/understudy/kv/internal/placement/rules"
 	"github.com/understudy-kv/understudy/ring"
 )
 

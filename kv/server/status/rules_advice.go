@@ -8,8 +8,8 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/related"
-	"github.com/understudy-kv/understudy/kv/internal/rules"
+	"github.com/understudy-kv/understudy/kv/internal/placement/related"
+	"github.com/understudy-kv/understudy/kv/internal/placement/rules"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )

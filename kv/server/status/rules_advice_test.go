@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/internal/related"
-	"github.com/understudy-kv/understudy/kv/internal/rules"
+	"github.com/understudy-kv/understudy/kv/internal/placement/related"
+	"github.com/understudy-kv/understudy/kv/internal/placement/rules"
 	"github.com/understudy-kv/understudy/ring"
 )
 
