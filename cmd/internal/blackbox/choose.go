@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/jobs"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/switches"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/jobs"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/switches"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 

@@ -3,8 +3,8 @@ package blackbox
 import (
 	"slices"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/jobs"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/switches"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/jobs"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/switches"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/ports"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/ports"
 )
 
 // These are the types of package driver that every caller of [Run] needs.

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups/rdbfile"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/backups/rdbfile"
 	"github.com/understudy-kv/understudy/kv/backup"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas/session"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/replicas/session"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 

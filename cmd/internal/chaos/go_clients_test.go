@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas/session"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/replicas/session"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/sim/check"
 )

@@ -8,9 +8,9 @@ import (
 	"strconv"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/appends/listappend"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/backups"
-	"github.com/understudy-kv/understudy/cmd/internal/blackbox/replicas/session"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/backups"
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/replicas/session"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 

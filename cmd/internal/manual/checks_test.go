@@ -32,7 +32,8 @@ func TestChecksOfRedisClients(t *testing.T) {
 		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 			return err
 		}
-		folder, _, _ := strings.Cut(strings.TrimPrefix(filepath.ToSlash(path), workloads), "/")
+		relative := strings.TrimPrefix(filepath.ToSlash(path), workloads)
+		folder, _, _ := strings.Cut(strings.TrimPrefix(relative, "workload/"), "/")
 		for _, block := range constantBlocks(t, path) {
 			for _, spec := range block.Specs {
 				c := spec.(*ast.ValueSpec)
