@@ -36,14 +36,14 @@ type conn struct {
 	tx             *transaction // since MULTI, or nil
 	watch          watch
 	incoming       incoming
-	unparsed       [][]byte     // input that the parser does not have yet: see readahead.go
-	receiving      receiveQueue // see sockets.go
+	unparsed       [][]byte     // input that the parser does not have yet: see memory_readahead.go
+	receiving      receiveQueue // see conn_sockets.go
 	hasDeadline    bool         // the socket has a deadline for the next read
 	drainsLater    bool         // nothing is parsed until all commands are answered: see waitIfFull
 	behindBarrier  bool         // the next batch must first wait for the reply to a barrier
 	inPipeline     bool         // the next command has arrived together with the previous command
 	closing        bool         // nothing more is parsed
-	ordered        bool         // all its commands keep their order: see order.go
+	ordered        bool         // all its commands keep their order: see conn_order.go
 	partitionOrder bool         // see orderByPartition
 
 	access          access

@@ -1,6 +1,19 @@
 // Package resp lets Redis clients use the cluster. It is a server for versions 2 and 3 of the Redis protocol, which
 // passes their commands to a cluster client.
 //
+// To follow a command, start with conn_dispatch.go. docs/internals/request-path.md lists its routes. The prefix of a file's
+// name is its topic:
+//
+//	server    the ports, and when they accept clients
+//	conn      one connection, from the bytes of a command to the bytes of its reply
+//	command   the table of commands, and the commands that the front end implements
+//	access    logins, users and permissions
+//	cluster   what cluster clients see
+//	sentinel  what Sentinel clients see
+//	push      subscriptions, tracking and MONITOR
+//	memory    the memory that connections share
+//	receipts  the confirmation that popped elements have reached their clients
+//
 // # Any node answers any key
 //
 // Commands become calls of a client, which finds the leader of their keys and
@@ -12,7 +25,7 @@
 // redirect. On any other connection the command is forwarded. Cluster libraries ask on one connection and send their
 // commands on others. They are served correctly there as well, and learn of new leaders from the connections on which
 // they ask. READONLY turns off redirects for reads, and ASKING turns them off for the next command.
-// [Config.StrictCluster] replaces these guesses with the rules of Redis Cluster (see strict.go, strict_scan.go).
+// [Config.StrictCluster] replaces these guesses with the rules of Redis Cluster (see cluster_strict.go, cluster_strict_scan.go).
 //
 // # The replica port
 //
@@ -22,7 +35,7 @@
 // # The standalone port
 //
 // A connection that [Server.ServeStandalone] accepts sees a single Redis server, which is also a Sentinel (see
-// standalone.go and sentinel.go). The port turns its clients away while the node cannot serve them (see service.go).
+// server_standalone.go and sentinel.go). The port turns its clients away while the node cannot serve them (see server_service.go).
 //
 // # The Sentinel port
 //
@@ -33,7 +46,7 @@
 //
 // A connection has two goroutines. The reader parses everything that has arrived, turns it into calls and submits them
 // together. The writer sends the replies in the order of the commands, with one write for all replies that are ready.
-// All calls of a connection are one stream of the client, and take effect in the order they were sent (order.go has the
+// All calls of a connection are one stream of the client, and take effect in the order they were sent (conn_order.go has the
 // exceptions). Consecutive short writes or reads travel as one call (see series). Commands that do not name their keys (DBSIZE,
 // SCAN, FLUSHALL, INFO) wait for all earlier commands, and later commands wait for them.
 //
@@ -43,12 +56,12 @@
 // A connection's commands in flight are limited in number and in bytes. Beyond either limit the server stops reading,
 // so TCP slows the client down. If a client writes all its commands before it reads, the server buffers its replies or its
 // commands, whichever are shorter (see backlog). Apart from a few own bytes for each connection, all memory comes from one pool,
-// for which connections wait. A connection takes memory as the bytes of a command arrive (see incoming.go), and before it sends
-// a read (see room.go). Slow clients are closed when others need their memory (see slow_clients.go). While very many connections
+// for which connections wait. A connection takes memory as the bytes of a command arrive (see memory_incoming.go), and before it sends
+// a read (see memory_replies.go). Slow clients are closed when others need their memory (see memory_slow_clients.go). While very many connections
 // are open, the writer has a goroutine only when it has work.
 //
 // Commands count for more while their replies are long or their work is expensive (see costs). A blocking command
-// delays only the later commands of its own connection (see blocking.go).
+// delays only the later commands of its own connection (see command_blocking.go).
 //
 // A value that is too long for one reply of a store is read in parts by the connection's writer, and all parts must
 // have the same version. A value that exceeds the memory for one command is also sent in parts.
@@ -70,6 +83,4 @@
 //	router.Invalid      ERR          can never take effect
 //
 // docs/redis.md lists the commands and how they differ from Redis.
-//
-// To follow a command, start with dispatch.go. docs/internals/request-path.md lists its routes.
 package resp

@@ -21,7 +21,7 @@ import (
 //     at a replica port it goes to the leader.
 //  3. The request has its number before the registration, so no invalidation overtakes the reply (see pushQueue).
 //
-// Scripts replace the first rule: see tracking_scripts.go.
+// Scripts replace the first rule: see push_tracking_scripts.go.
 
 func trackingCommands() []*command {
 	const flags = loading | stale | redis.NoScript

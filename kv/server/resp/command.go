@@ -38,7 +38,7 @@ const (
 	// direct commands run immediately between MULTI and EXEC, instead of being queued.
 	direct
 	// barrier makes a command wait until all earlier commands are answered, and makes later commands wait for its
-	// reply. The store keeps the other commands in order: see order.go.
+	// reply. The store keeps the other commands in order: see conn_order.go.
 	barrier
 	// script commands run a Lua script, which may write although they lack the write flag.
 	script

@@ -22,7 +22,7 @@ import (
 //     the connection is back to normal.
 //
 // While memory is not plentiful, the backlog grows only by as many bytes as the client sends. If its replies are longer than its
-// commands, the server holds the commands instead: see readahead.go.
+// commands, the server holds the commands instead: see memory_readahead.go.
 //
 // A connection whose client keeps up with its replies does not use its backlog.
 type backlog struct {

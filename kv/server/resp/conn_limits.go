@@ -54,7 +54,7 @@ const (
 	// writesAfterHeavy is how many slow writes of a connection are expected to be heavy after a heavy write.
 	writesAfterHeavy = 8
 
-	longResultBytes = 16 << 10 // longer replies are reserved by themselves: see room.go
+	longResultBytes = 16 << 10 // longer replies are reserved by themselves: see memory_replies.go
 	ownResultBytes  = 4 << 20  // the results that a connection may hold regardless of [Config.MaxResultBytes]
 )
 

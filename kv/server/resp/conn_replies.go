@@ -52,7 +52,7 @@ type replyWriter struct {
 	backlog        backlog
 	unacknowledged unacknowledged
 
-	unsentLimit, uncheckedBytes atomic.Int64 // see sockets.go
+	unsentLimit, uncheckedBytes atomic.Int64 // see conn_sockets.go
 
 	// blockedAt is when the socket last accepted a part of the current write, in nanoseconds of Unix time, or zero between writes.
 	blockedAt atomic.Int64

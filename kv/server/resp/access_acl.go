@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// aclCommands returns the rows of ACL. The subcommands that change users are in acl_change.go.
+// aclCommands returns the rows of ACL. The subcommands that change users are in access_acl_change.go.
 func aclCommands() []*command {
 	const flags = loading | stale | redis.NoScript
 	var noKeys redis.KeySpec

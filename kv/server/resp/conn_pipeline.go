@@ -14,7 +14,7 @@ type pipeline struct {
 	callCount   int // their total number of calls
 	uncounted   int // commands that are not in the statistics yet
 
-	expectsLong bool // a reply is expected to be long: see room.go
+	expectsLong bool // a reply is expected to be long: see memory_replies.go
 
 	calls []*router.Call // scratch space for storeCalls
 }

@@ -17,7 +17,7 @@ import (
 //  2. Claims are served in the order in which their commands began, so small commands cannot starve a large command.
 //  3. A small claim that would have to wait takes its memory from a lane instead, so large commands cannot delay a small command.
 //
-// A client can still keep memory by being slow. slow_clients.go takes that memory back when the pool is short of it.
+// A client can still keep memory by being slow. memory_slow_clients.go takes that memory back when the pool is short of it.
 type pool struct {
 	size      int64 // without the lanes
 	laneBytes int64 // of each lane

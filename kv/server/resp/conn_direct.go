@@ -27,7 +27,7 @@ type directReader struct {
 	countedIn     *atomic.Int32 // the counter that includes the room, or nil
 	confirmer     confirmer
 	combines      bool // a command may take along the commands that follow it
-	readsKeyspace bool // see direct_keyspace.go
+	readsKeyspace bool // see conn_direct_keyspace.go
 
 	// pending holds the partitions in which an earlier command of the connection may not have run yet. A read must not
 	// overtake that command. On an ordered connection it must not overtake any command.

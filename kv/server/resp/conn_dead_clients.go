@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/actors/socket"
 )
 
-// Reads and writes wait for a client without a deadline, because a busy client may pause for any time. The timer of slow_clients.go
+// Reads and writes wait for a client without a deadline, because a busy client may pause for any time. The timer of memory_slow_clients.go
 // ends the waits that have no use: the client's host is dead, or the connection has to end anyway.
 //
 // The host of a busy client still answers TCP's probes, and a dead host does not. TCP_USER_TIMEOUT would close both connections.

@@ -16,7 +16,7 @@ import (
 )
 
 // The commands in this file apply to all keys of a database. DBSIZE and FLUSHALL are atomic across partitions. The
-// other commands run in each partition independently. strict.go confines the reads to one shard.
+// other commands run in each partition independently. cluster_strict.go confines the reads to one shard.
 
 // DBSIZE
 func dbsize(r *request) {

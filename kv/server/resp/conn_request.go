@@ -22,12 +22,12 @@ type request struct {
 	// callDone runs on another processor, so the fields that it uses share a cache line.
 	conn    *conn
 	pending atomic.Int32 // calls that are not done
-	// untilLogged counts the calls that must end before the request's flushes are logged: see flush_log.go.
+	// untilLogged counts the calls that must end before the request's flushes are logged: see command_flush_log.go.
 	untilLogged atomic.Int32
 	hasPermit   bool // see permits
 	timing      timing
 
-	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see room.go
+	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see memory_replies.go
 	room         amounts      // the memory for its reply
 	commandBytes int          // the final memory that it holds for its command
 	resumed      bool         // the router may refer to its call even after that is done
