@@ -1,8 +1,8 @@
 // Package peer is the actor that drives one replica of one Raft group.
 //
 // A peer works in turns. [Peer.Receive] collects what has happened, and [Peer.Flush] lets the replica take one step and
-// carries out the step's output in a fixed order. Nothing in a turn blocks, so a request that cannot be answered yet is
-// stored in one of the stages below.
+// carries out the step's output. Its comment explains the phases of a turn and their order. Nothing in a turn blocks, so a
+// request that cannot be answered yet is stored in one of the stages below.
 //
 // A request is a read, which needs no log entry, or a command. Peer.mayAccept checks both. It answers
 // Refused if the request is invalid, and Overloaded if too many are pending or the feature level is too low for it.
