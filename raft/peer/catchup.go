@@ -100,7 +100,7 @@ func (p *Peer) trackCatchUp(ctx actors.Context) {
 // snapshotStage returns the stage of a replica that needs a snapshot, and otherwise zero.
 func (p *Peer) snapshotStage() message.CatchUpStage {
 	switch c := &p.catchUp; {
-	case p.snapshots.restoring != nil:
+	case p.restore.stage != restoreIdle:
 		return message.LoadingSnapshot
 	case p.status.Commit >= c.offered.Index:
 		return 0
@@ -139,7 +139,7 @@ func (p *Peer) fetchReport() raft.FetchReport {
 	isStuck := now-c.advancedAt > transferPatience*timeout
 	switch {
 	case c.stage == message.LoadingSnapshot:
-		return raft.FetchReport{Index: p.snapshots.restoring.index, Paused: isStuck}
+		return raft.FetchReport{Index: p.restore.index, Paused: isStuck}
 	case !c.stage.NeedsSnapshot():
 		return raft.FetchReport{Paused: p.space.dropped && p.members().Own().Disk >= members.Full}
 	case now-c.offeredAt > longestRound*timeout: // a new leader may be sending entries instead
@@ -151,7 +151,7 @@ func (p *Peer) fetchReport() raft.FetchReport {
 func (p *Peer) catchUpStatus() message.CatchUp {
 	c := &p.catchUp
 	done, total := 0, 0
-	if r := p.snapshots.restoring; r != nil {
+	if r := &p.restore; r.stage != restoreIdle {
 		done, total = r.bytes, c.offered.Bytes
 	} else if c.stage == message.FetchingSnapshot {
 		done, total = c.fetch.Received, c.fetch.Pieces
@@ -205,7 +205,7 @@ func (p *Peer) isSnapshotStale() bool {
 	s, next := &p.snapshots, p.estimateSnapshot()
 	saved := p.space.capturedBytes + p.logBytes() - next
 	isWorthwhile := p.features.stored && saved > max(next/staleShare, p.config.Scale.Bytes(leastStaleBytes))
-	if !isWorthwhile || s.failed || p.applied == s.newestIndex {
+	if !isWorthwhile || p.capture.failed || p.applied == s.newestIndex {
 		return false
 	}
 	volume := actors.SpaceOf(p.ctx.Disk())

@@ -86,7 +86,7 @@ func (p *Peer) beginComparison(ctx actors.Context, e *raft.Entry) {
 	p.leaveComparison()
 	c.entry, c.members = e.Index, p.status.Configuration
 	c.schedule.begun(p.input.Now)
-	if p.snapshots.capturing != nil {
+	if p.capture.current != nil {
 		ctx.Mark(markDigestSkipped)
 		return
 	}
@@ -144,7 +144,7 @@ func (p *Peer) proposeComparison(ctx actors.Context) (deadline time.Duration) {
 	schedule, now := &p.comparison.schedule, p.input.Now
 	command := p.machine.CompareCommand()
 	schedule.setEnabled(command != nil && len(p.status.Configuration.Voters) > 1, now)
-	if !schedule.enabled || p.leadingTerm() == 0 || p.expiry.ticking || p.snapshots.capturing != nil {
+	if !schedule.enabled || p.leadingTerm() == 0 || p.expiry.ticking || p.capture.current != nil {
 		return raft.Never
 	}
 	if due := max(schedule.due, p.expiry.notBefore); due > now {

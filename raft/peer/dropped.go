@@ -49,9 +49,8 @@ func (s *snapshotState) isIntact() bool { return s.newestIndex > s.damagedIndex 
 
 // maybeRebuild begins to load the replica's own snapshot if no fetched snapshot is going to replace a dropped state.
 func (p *Peer) maybeRebuild(ctx actors.Context) {
-	if p.snapshots.restoring == nil && !p.hasState() {
-		p.beginRestore(ctx, p.replica.NewestSnapshot())
-		p.snapshots.restoring.own = true
+	if p.restore.stage == restoreIdle && !p.hasState() {
+		p.beginRestore(ctx, restoreRebuilding, p.replica.NewestSnapshot())
 	}
 }
 

@@ -26,7 +26,7 @@ type captureHold struct {
 
 // handOverIfHeld starts a leadership transfer if commands wait for a capture that hardly advances.
 func (p *Peer) handOverIfHeld(ctx actors.Context) {
-	c := p.snapshots.capturing
+	c := p.capture.current
 	if c == nil || c.handedOver {
 		return
 	}

@@ -71,7 +71,7 @@ func (p *Peer) offerSmallerSnapshot(now time.Duration) bool {
 	hasShrunk := o.index == 0 || size < o.peakBytes-o.peakBytes/shrinkPart
 	if hasShrunk && now >= o.next {
 		*o = smallerOffer{index: p.applied, next: now + offerPause + time.Duration(size/offerRate)*time.Second}
-		p.snapshots.requested = p.snapshots.requested || p.applied > p.snapshots.newestIndex
+		p.capture.requested = p.capture.requested || p.applied > p.snapshots.newestIndex
 	}
 	o.peakBytes = max(o.peakBytes, size)
 	return p.status.First <= o.index && o.index <= p.status.Snapshot
@@ -85,7 +85,7 @@ func (p *Peer) followerNeedsSnapshot() bool {
 	}
 	size := p.estimateSnapshot()
 	deleted := max(p.space.capturedBytes-size, 0) // one short entry may have deleted everything
-	if p.snapshots.failed {
+	if p.capture.failed {
 		// Leaders that retried at once would take each other's space forever. The node schedules them as they fit.
 		deleted = 0
 	}

@@ -17,7 +17,7 @@ func (p *Peer) start(ctx actors.Context) {
 		return
 	}
 	if s := p.config.State.Snapshot; s.Index > 0 {
-		p.beginRestore(ctx, s)
+		p.beginRestore(ctx, restoreInitial, s)
 		return
 	}
 	p.startReplica(ctx)
@@ -67,7 +67,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.abortCapture(ctx)
 	p.cancelDigest()
 	p.cancelJob()
-	p.snapshots.restoring, p.downloads, p.readers.dropped = nil, nil, nil
+	p.restore, p.downloads, p.readers.dropped = restore{}, nil, nil
 	p.input, p.archive = raft.Input{}, archiveState{}
 	p.closeWaitlist(ctx)
 	p.abandonWaiting(ctx)

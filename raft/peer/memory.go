@@ -128,7 +128,7 @@ func detachShort(entries []raft.Entry, longEntryBytes int) []raft.Entry {
 
 // preservedBytes returns the old parts of the state that the running capture or digest keeps alive.
 func (p *Peer) preservedBytes() int {
-	if c := p.snapshots.capturing; c != nil {
+	if c := p.capture.current; c != nil {
 		if state, preserves := c.state.(Preserving); preserves {
 			return state.PreservedBytes(p.snapshots.appliedData())
 		}
@@ -144,7 +144,7 @@ func (p *Peer) preservedBytes() int {
 // captureExcess returns by how much the memory has grown faster than the running capture allows. Half of the limit becomes
 // available only as the capture advances, so that writes slow down instead of stopping until its end.
 func (p *Peer) captureExcess() int {
-	c, limit := p.snapshots.capturing, p.memory.limits.Capture
+	c, limit := p.capture.current, p.memory.limits.Capture
 	if c == nil || limit == 0 {
 		return 0
 	}
@@ -156,7 +156,7 @@ func (p *Peer) captureExcess() int {
 // nextPieceBytes returns the length of the running capture's next piece. Each piece waits for the disk, so a capture that has
 // held up writes uses the longest pieces that its memory allows.
 func (p *Peer) nextPieceBytes() int {
-	c := p.snapshots.capturing
+	c := p.capture.current
 	c.urgent = c.urgent || p.captureExcess() > 0
 	if !c.urgent {
 		return p.config.PieceBytes
@@ -167,7 +167,7 @@ func (p *Peer) nextPieceBytes() int {
 // captureFallsBehind reports whether the next entry has to wait for the running capture. A leader delays commands before
 // that happens, because its reads would wait too.
 func (p *Peer) captureFallsBehind() bool {
-	if p.snapshots.capturing == nil {
+	if p.capture.current == nil {
 		return false
 	}
 	return p.captureExcess() > p.memory.limits.Pending
@@ -232,8 +232,8 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 		if p.status.Role != raft.Leader {
 			now.Received = max(m.log.Long-m.limits.Cached, 0)
 		}
-		if s := &p.snapshots; s.capturing == nil {
-			now.Replaceable = p.fixedBytes(p.applied - min(max(s.newestIndex, s.begunIndex), p.applied))
+		if c := &p.capture; c.current == nil {
+			now.Replaceable = p.fixedBytes(p.applied - min(max(p.snapshots.newestIndex, c.begunIndex), p.applied))
 		}
 	}
 	now.Total = m.log.Long + m.log.Fixed + now.Pending + now.Waiting + p.preservedBytes() + p.archive.bytes

@@ -172,7 +172,7 @@ func (p *Peer) notifyClients(ctx actors.Context) time.Duration {
 		return due
 	}
 	pieces := 0
-	if c := p.snapshots.capturing; c != nil {
+	if c := p.capture.current; c != nil {
 		pieces = int(c.pieces)
 	}
 	logMoves := s.entriesMove(ctx) || p.applied > s.applied

@@ -96,7 +96,7 @@ func (p *Peer) discardMachine(ctx actors.Context) {
 	ignorePanic(func() { p.abortCapture(ctx) })
 	ignorePanic(func() { p.closeWaitlist(ctx) })
 	ignorePanic(func() { remains.summary = p.machine.Summary() })
-	p.backlog.job, p.snapshots.capturing = runningJob{}, nil
+	p.backlog.job, p.capture.stage, p.capture.current = runningJob{}, captureIdle, nil
 	p.setMachine(remains)
 }
 

@@ -77,6 +77,8 @@ type Peer struct {
 	appliedStamp raft.Stamp // the stamp of that entry
 	applying     raft.Index // the entry that the state machine is running in this call, or zero
 	snapshots    snapshotState
+	capture      captureState
+	restore      restore
 	catchUp      catchUpState
 	checksums    checksums
 	comparison   comparison

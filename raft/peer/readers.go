@@ -96,18 +96,18 @@ func (p *Peer) describePage(page *message.LogPage, from raft.Index) {
 // captureForReader arranges for a snapshot that includes an index, and returns the [message.LogPage.Capturing]. It
 // declines after a failed snapshot, because the reader would otherwise cause one failure after another.
 func (p *Peer) captureForReader(wanted raft.Index) uint64 {
-	s := &p.snapshots
-	underWay := s.newestIndex >= wanted || (s.capturing != nil && s.capturing.snapshot.Index >= wanted)
+	c := &p.capture
+	underWay := p.snapshots.newestIndex >= wanted || (c.current != nil && c.current.snapshot.Index >= wanted)
 	if !underWay {
-		if wanted > p.applied || s.failed || p.repliesOutweighLog() {
+		if wanted > p.applied || c.failed || p.repliesOutweighLog() {
 			return 0
 		}
-		s.requested = true
+		c.requested = true
 	}
-	if s.capturing == nil {
+	if c.current == nil {
 		return 1
 	}
-	return 1 + uint64(s.capturing.pieces)
+	return 1 + uint64(c.current.pieces)
 }
 
 // firstPage returns the entries that fit into a page, and at least one.

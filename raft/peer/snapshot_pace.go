@@ -19,14 +19,13 @@ const (
 )
 
 type capturePace struct {
-	pieceAt  time.Duration // when the last piece was begun
-	resumeAt time.Duration // when the rest ends; zero unless the capture rests
-	applied  int           // snapshotState.appliedBytes after the last piece
-	owed     int           // the bytes to write before the next rest
+	pieceAt time.Duration // when the last piece was begun
+	applied int           // snapshotState.appliedBytes after the last piece
+	owed    int           // the bytes to write before the next rest
 }
 
-// restOrWrite continues a capture whose last piece has been written.
-func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
+// pauseOrWrite continues a capture whose last piece has been written.
+func (p *Peer) pauseOrWrite(ctx actors.Context, c *capture) {
 	pace, applied, brief := &c.pace, p.snapshots.appliedBytes, p.config.Scale.Count(briefPieces)
 	owed := pace.owed + (applied-pace.applied)*captureLead - p.config.PieceBytes
 	pace.applied, pace.owed = applied, min(max(owed, 0), brief*p.config.PieceBytes)
@@ -36,7 +35,7 @@ func (p *Peer) restOrWrite(ctx actors.Context, c *capture) {
 		return
 	}
 	now := ctx.Now()
-	pace.resumeAt = now + min(now-pace.pieceAt+backgroundRest, longestCaptureRest)
+	p.capture.stage, p.capture.resumeAt = capturePaused, now+min(now-pace.pieceAt+backgroundRest, longestCaptureRest)
 }
 
 // isSpaceShort reports whether writes to any partition may be waiting for the disk space that a capture frees. The shares of
@@ -59,14 +58,11 @@ func (p *Peer) followerMayFetch(c *capture) bool {
 // resumeCapture continues a capture after its rest. It returns when the peer needs a turn for that, or to repeat
 // a failed capture.
 func (p *Peer) resumeCapture(ctx actors.Context) (deadline time.Duration) {
-	switch c := p.snapshots.capturing; {
-	case p.snapshots.retryAt != 0:
-		return p.snapshots.retryAt
-	case c == nil || c.pace.resumeAt == 0:
-	case c.pace.resumeAt > p.input.Now:
-		return c.pace.resumeAt
-	default:
+	switch c := &p.capture; {
+	case c.stage == capturePaused && p.input.Now >= c.resumeAt:
 		p.writePiece(ctx)
+	case c.stage == capturePaused, c.stage == captureAwaitsRetry:
+		return c.resumeAt
 	}
 	return raft.Never
 }

@@ -172,7 +172,7 @@ func (p *Peer) diskAtRest() bool {
 	s, space := &p.snapshots, &p.space
 	reportDue := space.asked || space.starved
 	writing := space.pending+space.funded != 0 || len(p.backlog.entries) > 0
-	compacting := s.capturing != nil || s.truncation.save != 0 || space.releasedBytes != 0
+	compacting := p.capture.current != nil || s.truncation.save != 0 || space.releasedBytes != 0
 	return !reportDue && !writing && !compacting
 }
 
@@ -204,9 +204,9 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	u.Growth = max(u.Growth, -s.newestBytes)
 	u.Next = max(estimate, s.newestBytes+u.Growth)
 	u.Debt = max(u.Growth, min(u.Log, estimate-s.newestBytes), 0)
-	if s.capturing != nil {
-		u.Busy, u.Extra = true, s.capturing.bytes
-		u.Debt = max(u.Debt, s.capturing.estimate-space.capturedBytes) // the capture includes data that was deleted since it began
+	if c := p.capture.current; c != nil {
+		u.Busy, u.Extra = true, c.bytes
+		u.Debt = max(u.Debt, c.estimate-space.capturedBytes) // the capture includes data that was deleted since it began
 	}
 	if s.truncation.save > 0 && p.running() {
 		u.Busy, u.Extra = true, u.Extra+space.replacedBytes

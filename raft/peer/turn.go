@@ -159,8 +159,8 @@ func (p *Peer) settleReads(ctx actors.Context, out *raft.Output) (deadline time.
 func (p *Peer) maintain(ctx actors.Context, out *raft.Output) (deadline time.Duration) {
 	p.fetch(ctx, out.Fetch)
 	p.trackCatchUp(ctx) // its stage depends on the offer that fetch has recorded
-	if out.Capture && p.snapshots.capturing == nil {
-		p.snapshots.requested = true
+	if out.Capture && p.capture.current == nil {
+		p.capture.requested = true
 	}
 	p.maybeCapture(ctx)
 	captureDue := p.resumeCapture(ctx)
