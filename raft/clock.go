@@ -8,7 +8,7 @@ import "time"
 const TermStampGap Stamp = Stamp(time.Second)
 
 const (
-	// latestTime, in the year 2116, caps every wall clock reading. This leaves room for stamps that clients push beyond
+	// latestTime, in the year 2116, caps every wall clock reading. This leaves a margin for stamps that clients push beyond
 	// it.
 	latestTime Stamp = 1 << 62
 	// clockSettles is how long a wall clock must be stable after a jump before it is trusted.

@@ -178,8 +178,8 @@ func quorumValue[T cmp.Ordered](c Configuration, of func(ID) T) T {
 }
 
 func majorityValue[T cmp.Ordered](voters []ID, of func(ID) T) T {
-	var room [7]T      // avoids an allocation for typical group sizes
-	values := room[:0] // sorted
+	var buffer [7]T      // avoids an allocation for typical group sizes
+	values := buffer[:0] // sorted
 	for _, id := range voters {
 		v, i := of(id), len(values)
 		values = append(values, v)

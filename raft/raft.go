@@ -38,7 +38,7 @@ const (
 	maxIndex Index = 1 << 62
 	// MaxStamp is the largest allowed [Proposal.After]. A proposal with a larger value is rejected.
 	MaxStamp Stamp = 1<<63 - 1
-	// maxEntryStamp is the largest valid stamp of an entry. It leaves room for the entries that follow MaxStamp.
+	// maxEntryStamp is the largest valid stamp of an entry. It leaves a margin for the entries that follow MaxStamp.
 	maxEntryStamp Stamp = 3 << 62
 )
 

@@ -11,7 +11,7 @@ import (
 // So a large file loses its name at once, but stays open, and is then shortened in steps.
 const (
 	freeStepBytes = 1 << 20
-	freeRest      = 4 * time.Millisecond
+	freePause     = 4 * time.Millisecond
 	// Steps grow so that all waiting files would be freed within freeTime.
 	freeTime = 20 * time.Second
 	// Files wait only while the volume has ampleBytes free, in addition to ampleFactor times their size.
@@ -82,7 +82,7 @@ func (q *freeQueue) run(volume string) {
 		if f.bytes == 0 {
 			f.Close()
 		}
-		time.Sleep(freeRest)
+		time.Sleep(freePause)
 		lastStep = time.Since(began)
 	}
 }

@@ -31,7 +31,7 @@ func TestLargeFilesAreFreedUnlessOthersUseThem(t *testing.T) {
 		defer q.mu.Unlock()
 		return q.bytes
 	}
-	for end := time.Now().Add(time.Minute); waiting() > 0; time.Sleep(freeRest) {
+	for end := time.Now().Add(time.Minute); waiting() > 0; time.Sleep(freePause) {
 		if time.Now().After(end) {
 			t.Fatalf("%d bytes were not freed", waiting())
 		}

@@ -16,8 +16,8 @@ import (
 const (
 	// tailInterval is how often the watch checks that the segments being written still exist.
 	tailInterval = 200 * time.Millisecond
-	// surveyInterval is how often the watch checks all other files, and tests an idle disk with a write.
-	surveyInterval = 2 * time.Second
+	// fullCheckInterval is how often the watch checks all other files, and tests an idle disk with a write.
+	fullCheckInterval = 2 * time.Second
 	// stallTimeout is how long one round of the watch may take before the disk counts as stalled.
 	stallTimeout = 2 * time.Second
 )
@@ -139,7 +139,7 @@ func (s *Store) Watch(failed func(error)) {
 			case <-s.watch.stopped:
 				return
 			}
-			if err := s.check(round%(surveyInterval/tailInterval) == 0); err != nil {
+			if err := s.check(round%(fullCheckInterval/tailInterval) == 0); err != nil {
 				failed(err)
 				return
 			}
@@ -148,7 +148,7 @@ func (s *Store) Watch(failed func(error)) {
 }
 
 // check is one round of the watch.
-func (s *Store) check(survey bool) error {
+func (s *Store) check(isFullCheck bool) error {
 	d := s.directory
 	s.watch.began.Store(new(time.Now()))
 	defer s.watch.began.Store(nil)
@@ -157,7 +157,7 @@ func (s *Store) check(survey bool) error {
 		return fmt.Errorf("%s %w, so further writes would not be durable. Put the directory back if it was moved or unmounted; "+
 			"otherwise replace the node, or restore a backup", path, ErrDeleted)
 	}
-	if !survey {
+	if !isFullCheck {
 		return nil
 	}
 	s.watch.missing.Store(new(d.inventory.missingFile()))

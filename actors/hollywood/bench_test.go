@@ -108,10 +108,10 @@ func BenchmarkDeepTurn(b *testing.B) {
 //
 //go:noinline
 func descend(levels int) int {
-	var room [32]int
+	var frame [32]int
 	if levels == 0 {
-		return room[0]
+		return frame[0]
 	}
-	room[levels] = 1
-	return descend(levels-1) + room[levels]
+	frame[levels] = 1
+	return descend(levels-1) + frame[levels]
 }

@@ -139,15 +139,15 @@ func (s *scheduler) startWorker() {
 
 // work is the goroutine of a worker.
 func (s *scheduler) work() {
-	for wake, needed := make(chan struct{}, 1), true; needed; needed = s.rest(wake) {
+	for wake, needed := make(chan struct{}, 1), true; needed; needed = s.park(wake) {
 		for done := false; !done; done = s.runSlice() {
 			runtime.Gosched() // lets other goroutines add messages to the next batches
 		}
 	}
 }
 
-// rest blocks an idle worker until it is woken as a runner. It returns false if the worker should exit.
-func (s *scheduler) rest(wake chan struct{}) (needed bool) {
+// park blocks an idle worker until it is woken as a runner. It returns false if the worker should exit.
+func (s *scheduler) park(wake chan struct{}) (needed bool) {
 	s.mu.Lock()
 	if needed = !s.closed && len(s.idle) < maxIdleWorkers; needed {
 		s.idle = append(s.idle, wake)

@@ -164,14 +164,14 @@ func (t *Transport) checkHello(conn net.Conn, theirs hello, proved *proof, admit
 	default:
 		answer.verdict = t.identity.verdictOn(theirs, 0, t.connections.latest[theirs.Node])
 	}
-	room := t.limits.Connections
+	limit := t.limits.Connections
 	if theirs.Node.IsClient() {
-		room = t.roomForClients()
+		limit = t.clientConnectionLimit()
 	}
 	if admitted != nil {
-		room -= room / 16 // users must not lock the operators out
+		limit -= limit / 16 // users must not lock the operators out
 	}
-	if answer.verdict == Accepted && len(t.connections.links) >= room {
+	if answer.verdict == Accepted && len(t.connections.links) >= limit {
 		answer.verdict = TooManyConnections
 	}
 	if answer.verdict != Accepted || theirs.class == probe {

@@ -318,7 +318,7 @@ func TestHandshakeLimit(t *testing.T) {
 	for range 2 {
 		raw(t, a.addr(), specHello[:10])
 	}
-	ends(t, first) // the oldest handshake is closed to make room for a new one
+	ends(t, first) // the oldest handshake is closed to admit a new one
 	a.logs("too many connections are still in their handshake")
 	b := start(t, Config{Node: 2, Peers: map[actors.NodeID]string{1: a.addr()}})
 	b.talk(a, "through the crowd")

@@ -247,7 +247,7 @@ type arrival struct {
 // space returns the free part of the buffer, which is never empty.
 func (r *reader) space() []byte { return r.buf[r.end:] }
 
-// shrink replaces a buffer that is longer than size, if what it holds leaves room in the shorter buffer.
+// shrink replaces a buffer that is longer than size, if what it holds leaves free space in the shorter buffer.
 func (r *reader) shrink(size int) {
 	if len(r.buf) > size && r.end < size {
 		r.buf = append(make([]byte, 0, size), r.buf[:r.end]...)[:size]
@@ -265,7 +265,7 @@ func (r *reader) filled(n int, c decoder) error {
 		}
 		if body == nil {
 			r.need = need
-			r.makeRoom(need)
+			r.growFor(need)
 			return nil
 		}
 		if err := r.decode(body, c); err != nil {
@@ -309,9 +309,9 @@ func (r *reader) name(b []byte) string {
 	return s
 }
 
-// makeRoom makes room for the rest of a frame whose total size is need. The buffer grows only as data arrives, because
+// growFor provides capacity for the rest of a frame whose total size is need. The buffer grows only as data arrives, because
 // the declared length is not trusted.
-func (r *reader) makeRoom(need int) {
+func (r *reader) growFor(need int) {
 	waiting := r.buf[r.begin:r.end]
 	switch {
 	case len(waiting) == 0 && len(r.buf) > keepBytes+readBytes: // a full batch of entries is a little longer than keepBytes

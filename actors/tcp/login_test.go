@@ -108,10 +108,10 @@ func TestUserCannotClaimIDOfAnotherClient(t *testing.T) {
 	logIn(t, a.addr(), h, Login{"ann", rightPassword}, Malformed)
 }
 
-func TestUsersLeaveRoomForOperators(t *testing.T) {
+func TestUsersLeaveConnectionsForOperators(t *testing.T) {
 	a, _ := startWithGuest(t, Limits{Connections: 64})
-	h, room := userHello, a.roomForClients()
-	for range room - room/16 {
+	h, limit := userHello, a.clientConnectionLimit()
+	for range limit - limit/16 {
 		logIn(t, a.addr(), h, Login{"ann", rightPassword}, Accepted)
 		h.Node++
 	}

@@ -117,7 +117,7 @@ func (q *queue) shed(bytes, keep int) (shed int) {
 	q.mu.Lock()
 	b, before, dropped := &q.waiting, q.waiting.bytes(), 0
 	for b.count() > 1 && before-b.bytes() < bytes && len(b.buf)-b.ends[b.first] >= keep {
-		dropped += q.makeRoom(b.count()-1, before)
+		dropped += q.dropOldest(b.count()-1, before)
 	}
 	shed = before - b.bytes()
 	q.mu.Unlock()
@@ -140,17 +140,17 @@ func (t *Transport) keptBytes(node actors.NodeID) int {
 	return readBytes
 }
 
-// roomForClients returns the number of accepted connections at which clients are refused. The caller holds the transport's mutex.
-func (t *Transport) roomForClients() int {
+// clientConnectionLimit returns the number of accepted connections at which clients are refused. The caller holds the transport's mutex.
+func (t *Transport) clientConnectionLimit() int {
 	ofPeers := int(classes-small) * len(t.peers)
-	room, bytes := t.limits.Connections-ofPeers, clientBytes
+	limit, bytes := t.limits.Connections-ofPeers, clientBytes
 	if t.config.TLS != nil {
 		bytes += tlsBytes
 	}
 	if t.limits.ClientBytes > 0 {
-		room = min(room, t.limits.ClientBytes/bytes+ofPeers)
+		limit = min(limit, t.limits.ClientBytes/bytes+ofPeers)
 	}
-	return room
+	return limit
 }
 
 // reserveFrame waits until a client may send a frame that is longer than its read buffer, or the link has closed. It returns

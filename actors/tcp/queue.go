@@ -40,7 +40,7 @@ func newQueue(maxMessages, maxBytes int, dropped func(int)) *queue {
 // push appends one packet, given in two parts, both of which it copies.
 func (q *queue) push(head, message []byte) {
 	q.mu.Lock()
-	n := q.makeRoom(q.maxMessages-1, q.maxBytes-len(head)-len(message))
+	n := q.dropOldest(q.maxMessages-1, q.maxBytes-len(head)-len(message))
 	q.waiting.add(head, message)
 	q.queued.Add(int64(len(head) + len(message)))
 	q.mu.Unlock()
@@ -52,17 +52,17 @@ func (q *queue) push(head, message []byte) {
 // dropAll drops all queued messages.
 func (q *queue) dropAll() {
 	q.mu.Lock()
-	n := q.makeRoom(0, 0)
+	n := q.dropOldest(0, 0)
 	q.mu.Unlock()
 	if n > 0 {
 		q.dropped(n)
 	}
 }
 
-// makeRoom applies [batch.makeRoom] to the queued messages. The caller holds q.mu.
-func (q *queue) makeRoom(messages, bytes int) (dropped int) {
+// dropOldest applies [batch.dropOldest] to the queued messages. The caller holds q.mu.
+func (q *queue) dropOldest(messages, bytes int) (dropped int) {
 	before := q.waiting.bytes()
-	if dropped = q.waiting.makeRoom(messages, bytes); dropped > 0 {
+	if dropped = q.waiting.dropOldest(messages, bytes); dropped > 0 {
 		q.lost.Add(int64(before - q.waiting.bytes()))
 	}
 	return dropped
@@ -118,7 +118,7 @@ func (q *queue) exchange(sent batch) batch {
 // messages does not reallocate them.
 var longBuffers sync.Pool
 
-// A batch holds consecutive packets in one buffer. There is always room for a frame header before the first packet,
+// A batch holds consecutive packets in one buffer. There is always space for a frame header before the first packet,
 // either at the start of buf or in the space of packets that were removed.
 type batch struct {
 	buf   []byte
@@ -155,9 +155,9 @@ func (b *batch) add(head, message []byte) {
 	b.ends = append(b.ends, len(b.buf))
 }
 
-// makeRoom drops the oldest packets until the batch is within the given number of messages and bytes. It returns how
+// dropOldest drops the oldest packets until the batch is within the given number of messages and bytes. It returns how
 // many it dropped.
-func (b *batch) makeRoom(messages, bytes int) (dropped int) {
+func (b *batch) dropOldest(messages, bytes int) (dropped int) {
 	for b.count() > 0 && (b.count() > messages || b.bytes() > bytes) {
 		b.first++
 		dropped++

@@ -246,9 +246,9 @@ func (t *Transport) Queue(from, to actors.Ref, m actors.Message) {
 
 // Flush starts sending all queued messages, batched by connection. It never blocks.
 func (t *Transport) Flush() {
-	var room [8]*queue
+	var buffer [8]*queue
 	t.flushing.Lock()
-	queues := append(room[:0], t.unflushed...)
+	queues := append(buffer[:0], t.unflushed...)
 	clear(t.unflushed)
 	t.unflushed = t.unflushed[:0]
 	t.flushing.Unlock()

@@ -74,7 +74,7 @@ func AppendBool(b []byte, n protowire.Number, v bool) []byte {
 	return AppendItem(b, n, 1)
 }
 
-// AppendFixed64 appends a fixed64 field unless it is zero. It suits numbers that are usually large.
+// AppendFixed64 appends a fixed64 field unless it is zero. It is meant for numbers that are usually large.
 func AppendFixed64(b []byte, n protowire.Number, v uint64) []byte {
 	if v == 0 {
 		return b

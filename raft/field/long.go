@@ -40,7 +40,7 @@ func AppendLongElement(b []byte, n protowire.Number, v []byte, copied func(bytes
 	return AppendLong(b, v, copied)
 }
 
-// GrowLong makes room for n more bytes, and copies as [AppendLong] does. The capacity at least doubles.
+// GrowLong provides capacity for n more bytes, and copies as [AppendLong] does. The capacity at least doubles.
 func GrowLong(b []byte, n int, copied func(bytes int)) []byte {
 	if cap(b)-len(b) >= n {
 		return b
@@ -49,7 +49,7 @@ func GrowLong(b []byte, n int, copied func(bytes int)) []byte {
 	return AppendLong(MakeLong(max(2*len(b), len(b)+n+trailerBytes)), b, copied)
 }
 
-// MakeLong returns an empty buffer with room for n bytes, in a time that does not depend on n. It must only be
+// MakeLong returns an empty buffer with capacity for n bytes, in a time that does not depend on n. It must only be
 // appended to.
 func MakeLong(n int) []byte {
 	if n <= longBytes {
@@ -78,7 +78,7 @@ func CloneLong[T any](list []T) []T {
 	return appendItems(make([]T, 0, len(list)), list, nil)
 }
 
-// appendItems appends in steps to a list that has room for all items.
+// appendItems appends in steps to a list that has capacity for all items.
 func appendItems[T any](list, items []T, moved func(items int)) []T {
 	for step := range slices.Chunk(items, longItems) {
 		list = appendItemStep(list, step)

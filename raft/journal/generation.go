@@ -193,21 +193,21 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 		size = min(size, copyBuffers*j.config.BufferBytes)
 	}
 	var piece []Change
-	for room := size; len(n.todo) > 0; {
+	for bytesLeft := size; len(n.todo) > 0; {
 		g := j.replay.groups[n.todo[0]]
 		if g == nil || n.holds(g) {
 			n.todo = n.todo[1:]
 			continue
 		}
-		if j.loadForCopy(ctx, n.todo[0], size) || room <= 0 { // the next piece is loaded while this one is synced
+		if j.loadForCopy(ctx, n.todo[0], size) || bytesLeft <= 0 { // the next piece is loaded while this one is synced
 			break
 		}
 		// A piece must fit in one record, because its floor is valid only once all its entries have been replayed.
-		c := g.nextPiece(n.todo[0], n.number, min(room, entryRoom(g.state.Snapshot, j.batcher.limit-1)))
+		c := g.nextPiece(n.todo[0], n.number, min(bytesLeft, entryBytesLimit(g.state.Snapshot, j.batcher.limit-1)))
 		if !g.fullyCopied {
 			ctx.Mark(markGroupCopiedInPieces)
 		}
-		room -= sizeOf(c)
+		bytesLeft -= sizeOf(c)
 		j.batcher.add(c)
 		piece = append(piece, c)
 	}
@@ -226,8 +226,8 @@ func (j *Journal) copyPiece(ctx actors.Context) {
 }
 
 // nextPiece returns the next part of g to copy to the given generation. It holds as many of the remaining entries as
-// fit in room and have their data, but at least one.
-func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
+// fit in bytesLeft and have their data, but at least one.
+func (g *group) nextPiece(id raft.GroupID, generation uint64, bytesLeft int) Change {
 	if g.tombstone != nil {
 		g.copiedTo, g.fullyCopied = generation, true
 		return Change{Append: Append{Group: id}, Tombstone: g.tombstone}
@@ -242,8 +242,8 @@ func (g *group) nextPiece(id raft.GroupID, generation uint64, room int) Change {
 	rest := g.state.Entries[g.copied-g.state.Snapshot.Index:]
 	if len(rest) > 0 {
 		n := 1
-		for room -= sizeOfEntry(rest[0]); n < len(rest) && room >= sizeOfEntry(rest[n]) && !rest[n].IsReleased(); n++ {
-			room -= sizeOfEntry(rest[n])
+		for bytesLeft -= sizeOfEntry(rest[0]); n < len(rest) && bytesLeft >= sizeOfEntry(rest[n]) && !rest[n].IsReleased(); n++ {
+			bytesLeft -= sizeOfEntry(rest[n])
 		}
 		c.Save.Entries, c.before = rest[:n], g.termAt(g.copied)
 		g.copied += raft.Index(n)

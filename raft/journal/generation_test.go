@@ -65,7 +65,7 @@ func TestNextGeneration(t *testing.T) {
 	}
 }
 
-func TestSnapshotFreesRoom(t *testing.T) {
+func TestSnapshotFreesSpace(t *testing.T) {
 	w := begin(t, small)
 	longest := 0
 	for n := range raft.Index(500) {

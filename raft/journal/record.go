@@ -200,7 +200,7 @@ func (b *batcher) add(c Change) {
 // split divides c so that head fits in limit bytes. Both parts hold the vote. Only head holds the snapshot and the Lost
 // flag, because these discard earlier data.
 func split(c Change, limit int) (head, rest Change) {
-	n := fitting(c.Save.Entries, entryRoom(c.Save.Snapshot, limit))
+	n := fitting(c.Save.Entries, entryBytesLimit(c.Save.Snapshot, limit))
 	head, rest = c, c
 	head.Save.Entries, rest.Save.Entries = c.Save.Entries[:n], c.Save.Entries[n:]
 	rest.before = head.Save.Entries[n-1].Term
@@ -208,8 +208,10 @@ func split(c Change, limit int) (head, rest Change) {
 	return head, rest
 }
 
-// entryRoom returns how much of limit is left for the entries of a change with a snapshot, which may be empty.
-func entryRoom(s raft.Snapshot, limit int) int { return limit - maxChangeBytes - sizeOfSnapshot(s) }
+// entryBytesLimit returns how much of limit is left for the entries of a change with a snapshot, which may be empty.
+func entryBytesLimit(s raft.Snapshot, limit int) int {
+	return limit - maxChangeBytes - sizeOfSnapshot(s)
+}
 
 func (b *batcher) put(c Change, size int) {
 	b.batch = append(b.batch, c)
@@ -240,11 +242,11 @@ func (b *batcher) seal() {
 	b.batch, b.size = b.batch[:0], 0
 }
 
-// fitting returns how many entries, from the first on, fit into room bytes. It returns at least one,
+// fitting returns how many entries, from the first on, fit into bytesLeft. It returns at least one,
 // because an entry may exceed a limit that was scaled down.
-func fitting(entries []raft.Entry, room int) int {
+func fitting(entries []raft.Entry, bytesLeft int) int {
 	for i, e := range entries {
-		if room -= sizeOfEntry(e); room < 0 {
+		if bytesLeft -= sizeOfEntry(e); bytesLeft < 0 {
 			return max(i, 1)
 		}
 	}

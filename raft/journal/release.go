@@ -232,15 +232,15 @@ func (g *group) uncopied(generation uint64) []raft.Entry {
 	return g.state.Entries[g.copied-g.state.Snapshot.Index:]
 }
 
-// loadForCopy reports whether the next entry of a group to copy is released. It then loads about room bytes of entries.
-func (j *Journal) loadForCopy(ctx actors.Context, id raft.GroupID, room int) bool {
+// loadForCopy reports whether the next entry of a group to copy is released. It then loads about maxBytes of entries.
+func (j *Journal) loadForCopy(ctx actors.Context, id raft.GroupID, maxBytes int) bool {
 	rest := j.replay.groups[id].uncopied(j.next.number)
 	if len(rest) == 0 || !rest[0].IsReleased() {
 		return false
 	}
 	ctx.Mark(markLoadedForCopy)
 	j.loadsForCopy = true
-	j.loads = append(j.loads, load{Load: Load{Group: id, Entries: slices.Clone(rest[:fitting(rest, room)])}})
+	j.loads = append(j.loads, load{Load: Load{Group: id, Entries: slices.Clone(rest[:fitting(rest, maxBytes)])}})
 	return true
 }
 

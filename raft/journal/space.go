@@ -38,7 +38,7 @@ type spaceState struct {
 const ampleBytes = 1<<31 - 1
 
 // shouldBegin reports whether to start the next generation, given the bytes appended to the current one. The copy must
-// leave room for concurrent appends, because a log blocks when the volume is full.
+// leave space for concurrent appends, because a log blocks when the volume is full.
 func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	s := &j.space
 	if s.renew && s.optional && (j.archiveIsBehind() || j.replacedAreNeeded()) {
@@ -55,7 +55,7 @@ func (j *Journal) shouldBegin(ctx actors.Context, appended int) bool {
 	return (due || worthwhile) && fits(ctx, 2*s.copyBytes)
 }
 
-// restFits reports whether the volume, which other writers may be filling, has room for the rest of the copy. The rest
+// restFits reports whether the volume, which other writers may be filling, has space for the rest of the copy. The rest
 // grows with every append to a group that is not fully copied. A piece that does not fit would deadlock the journal,
 // because its sync would wait for space that only the end of the compaction can free.
 func (j *Journal) restFits(ctx actors.Context) bool {
@@ -72,7 +72,7 @@ func (j *Journal) restFits(ctx actors.Context) bool {
 	return fits(ctx, rest+min(j.space.copyBytes/2, 2*j.config.CopyBytes))
 }
 
-// pendingFitsTwice reports whether the volume has room to write the pending changes to both generations, where that is
+// pendingFitsTwice reports whether the volume has space to write the pending changes to both generations, where that is
 // needed. The node has granted their space only once, so the second copy must leave as much again for other grants.
 func (j *Journal) pendingFitsTwice(ctx actors.Context) bool {
 	first, second := 0, 0

@@ -84,7 +84,7 @@ const (
 	// tinyBytes is the size up to which data is admitted beyond the share, so that elections and short deletions do not
 	// wait.
 	tinyBytes = 256
-	// restartGrace is how long a restarted follower waits for other voters before it stores data that it has no room for.
+	// restartGrace is how long a restarted follower waits for other voters before it stores data that it has no space for.
 	// After a restart of the whole cluster, the first leader does not know which entries are committed.
 	restartGrace = 10 * time.Second
 )
@@ -181,7 +181,7 @@ func (p *Peer) resumeEntries(ctx actors.Context, m SpaceAnswer) {
 }
 
 // divideParked replaces the first parked message with two messages that each hold half of its entries. A leader sizes
-// its messages without regard to this disk, which may have room for the entries once it can compact between them.
+// its messages without regard to this disk, which may have space for the entries once it can compact between them.
 func (p *Peer) divideParked(ctx actors.Context) {
 	ctx.Mark(markEntriesDivided)
 	whole := p.space.parked[0]

@@ -315,7 +315,7 @@ func TestFollowerLeavesItsLastSpaceToWhatItsGroupNeeds(t *testing.T) {
 	}
 }
 
-func TestFollowerExceedsItsRoomForCommittedEntriesOnlyIfItIsNeeded(t *testing.T) {
+func TestFollowerExceedsItsSpaceForCommittedEntriesOnlyIfItIsNeeded(t *testing.T) {
 	for isNeeded, want := range map[bool]peer.Purpose{false: peer.Backlog, true: peer.Essential} {
 		s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &classifyingTape{} }, 1, 2, 3)
 		s.follow(1)

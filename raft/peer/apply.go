@@ -12,8 +12,8 @@ import (
 // limit.
 const turnEffort = 5 * time.Millisecond
 
-// backgroundRest is the shortest pause between two pieces of a snapshot or of mass expiry.
-const backgroundRest = time.Millisecond
+// backgroundPause is the shortest pause between two pieces of a snapshot or of mass expiry.
+const backgroundPause = time.Millisecond
 
 // A backlog is the work that earlier turns have left unfinished. The replica delivers no more entries until the entries
 // in the backlog are applied.

@@ -110,14 +110,14 @@ func (p *Peer) limitKept() {
 		return
 	}
 	p.dropKept(len(a.entries) - len(p.unarchived(a.entries)))
-	room := max(m.limits.Archive.Bytes-m.log.Long-m.log.Fixed-p.preservedBytes(), 0)
-	for ; a.bytes > room && a.released < len(a.entries); a.released++ {
+	limit := max(m.limits.Archive.Bytes-m.log.Long-m.log.Fixed-p.preservedBytes(), 0)
+	for ; a.bytes > limit && a.released < len(a.entries); a.released++ {
 		if e := &a.entries[a.released]; e.IsLong(p.config.Raft.LongEntryBytes) {
 			a.bytes -= len(e.Data)
 			*e = e.WithoutData()
 		}
 	}
-	for a.bytes > room {
+	for a.bytes > limit {
 		p.dropKept(1)
 	}
 }

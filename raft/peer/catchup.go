@@ -200,7 +200,7 @@ const (
 )
 
 // isSnapshotStale implements [raft.Input.IsSnapshotStale]. All replicas of a node may ask at once, so the volume must have
-// room for a second copy of everything.
+// space for a second copy of everything.
 func (p *Peer) isSnapshotStale() bool {
 	s, next := &p.snapshots, p.estimateSnapshot()
 	saved := p.space.capturedBytes + p.logBytes() - next

@@ -69,20 +69,20 @@ func TestReplicaFollowsTheLogAfterAQuickRound(t *testing.T) {
 	}
 }
 
-func TestFollowerThatIsLeftBehindFetchesNothingUntilItHasRoom(t *testing.T) {
+func TestFollowerThatIsLeftBehindFetchesNothingUntilItHasSpace(t *testing.T) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
 	large := from(2, raft.Message{Kind: raft.OfferSnapshot, Term: 1, Index: 3, LogTerm: 1, SnapshotKiB: 1 << 10})
 	s.turn(post{node, leftBehind(1)})
 	s.take()
 	s.turn(large)
-	expect(t, "without room", asked(s.take()))
+	expect(t, "without space", asked(s.take()))
 	if !s.beat(3).Paused {
 		t.Error("it asks for a backlog")
 	}
 	s.turn(from(2, raft.Message{Kind: raft.OfferSnapshot, Term: 1, Index: 3, LogTerm: 1, SnapshotKiB: 1 << 10, Needed: true}))
 	expect(t, "while its group needs it", asked(s.take()), "fetch 3@1 from 2")
 	s.turn(post{node, peer.DiskLimits{}}, large)
-	expect(t, "with room", asked(s.take()), "fetch 3@1 from 2")
+	expect(t, "with space", asked(s.take()), "fetch 3@1 from 2")
 }
 
 func TestFullFollowerGetsASnapshotInPlaceOfALongerBacklog(t *testing.T) {

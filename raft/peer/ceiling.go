@@ -20,7 +20,7 @@ type funds struct {
 	answered *answeredRequest // set from the node's answer until [Peer.admitToDisk] has seen it
 }
 
-// leastHeadroom leaves room for the short commands that are admitted beyond the share.
+// leastHeadroom leaves space for the short commands that are admitted beyond the share.
 const leastHeadroom = 2 * tinyBytes
 
 // headroom returns how much data the entries in the log may add without a grant.

@@ -14,7 +14,7 @@ type Defaults struct{}
 
 func (Defaults) extensible() {}
 
-// Marker, Publisher, WorkCounter, CallCounter and Limited: there is nothing to report, and there is always room.
+// Marker, Publisher, WorkCounter, CallCounter and Limited: there is nothing to report, and the number of items has no limit.
 
 func (Defaults) Reached() []string       { return nil }
 func (Defaults) Publish() actors.Message { return nil }

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// digestPieceBytes is how much of the state a digest reads between two rests.
+	// digestPieceBytes is how much of the state a digest reads between two pauses.
 	digestPieceBytes = 32 << 10
 	// digestLead is how many more bytes it reads for each byte that was applied meanwhile, up to mostDigestPieces at a time.
 	// It thus usually ends before the next snapshot is due.
@@ -38,7 +38,7 @@ func (p *Peer) beginDigest() {
 	}
 }
 
-// continueDigest reads the next piece if the digest has rested. Writes never wait for a digest: it is canceled if they
+// continueDigest reads the next piece if the digest's pause is over. Writes never wait for a digest: it is canceled if they
 // leave too many old values in memory.
 func (p *Peer) continueDigest(ctx actors.Context) {
 	d, limit := p.comparison.digest, p.memory.limits.Capture
@@ -62,7 +62,7 @@ func (p *Peer) continueDigest(ctx actors.Context) {
 			return
 		}
 	}
-	d.applied, d.resumeAt = p.snapshots.appliedBytes, ctx.Now()+backgroundRest
+	d.applied, d.resumeAt = p.snapshots.appliedBytes, ctx.Now()+backgroundPause
 }
 
 // cancelDigest ends the running digest, if there is one.

@@ -27,7 +27,7 @@
 //     tick is answered, whether or not the tick was applied.
 //   - forMemory: the read has exceeded its first allowance, and runs again when the node grants the full allowance. The
 //     answer is Overloaded after longWait.
-//   - forLink: the result is long, and the link to the client is backed up. The read runs again when the link has room. The
+//   - forLink: the result is long, and the link to the client is backed up. The read runs again when the link has capacity. The
 //     answer is Overloaded if the link carries nothing for maxStall.
 //
 // A readEvent moves a read to another queue, and Peer.moveRead chooses the queue:

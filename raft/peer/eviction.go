@@ -226,7 +226,7 @@ func (p *Peer) withMemoryLimit(command []byte) []byte {
 	return p.machine.WithMemoryLimit(command, lowest)
 }
 
-// expectsMemory reports whether eviction is going to make room on all full members. It is called while there is one.
+// expectsMemory reports whether eviction is going to free memory on all full members. It is called while there is one.
 func (p *Peer) expectsMemory(now time.Duration) bool {
 	e := &p.eviction
 	if e.rules == 0 || p.leadingTerm() == 0 || p.memoryLimits().EvictionFails {

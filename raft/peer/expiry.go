@@ -11,10 +11,10 @@ import (
 // An expiry is the state of the ticks that a leader proposes for an [Expiring] state machine. A tick is an empty
 // command that gives the machine the time. The peer itself is its client.
 type expiry struct {
-	ticking   bool          // a tick has been proposed and is not answered yet
-	notBefore time.Duration // the earliest time for the next tick, after one was refused
-	restUntil time.Duration // the earliest time for a tick that no read waits for
-	nextSweep time.Duration // the earliest time for [Peer.sweep]
+	ticking    bool          // a tick has been proposed and is not answered yet
+	notBefore  time.Duration // the earliest time for the next tick, after one was refused
+	pauseUntil time.Duration // the earliest time for a tick that no read waits for
+	nextSweep  time.Duration // the earliest time for [Peer.sweep]
 }
 
 const (
@@ -66,7 +66,7 @@ func (p *Peer) expiryDue() time.Duration {
 	if p.feed.demand.Followed || (p.waitlist != nil && p.waitlist.AwaitsVacancy()) {
 		lag = followedExpiryLag
 	}
-	return max(now+min(wait, longestExpiryWait)+lag, p.expiry.restUntil)
+	return max(now+min(wait, longestExpiryWait)+lag, p.expiry.pauseUntil)
 }
 
 // tick proposes a command of the peer's own, which passes no gate.
@@ -81,6 +81,6 @@ func (p *Peer) ticked(outcome message.Outcome) {
 	if outcome != message.Done {
 		e.notBefore = p.input.Now + p.config.Raft.HeartbeatInterval
 	}
-	e.ticking, e.restUntil = false, p.input.Now+2*backgroundRest // the turn has begun before the tick was applied
+	e.ticking, e.pauseUntil = false, p.input.Now+2*backgroundPause // the turn has begun before the tick was applied
 	p.retryExpiredReads()
 }

@@ -88,21 +88,21 @@ func (p *Peer) receiveDemand(d FeedDemand) {
 	}
 }
 
-// feedHasRoom reports whether the feed can take another long command. Commands with held replies count as in progress,
+// feedHasCapacity reports whether the feed can take another long command. Commands with held replies count as in progress,
 // because the feed's last demand may not include their messages.
-func (p *Peer) feedHasRoom() bool {
+func (p *Peer) feedHasCapacity() bool {
 	if !p.feed.demand.Paced {
 		return true
 	}
-	room := p.feed.demand.Room
+	capacity := p.feed.demand.Room
 	for _, h := range p.held.list {
-		room -= h.longBytes
+		capacity -= h.longBytes
 	}
-	usesUpRoom := func(c *command) bool {
-		room -= c.longBytes
-		return room <= 0
+	exhaustsCapacity := func(c *command) bool {
+		capacity -= c.longBytes
+		return capacity <= 0
 	}
-	return room > 0 && !p.commands.anyPending(usesUpRoom)
+	return capacity > 0 && !p.commands.anyPending(exhaustsCapacity)
 }
 
 // startRecording begins to record changes once the feed wants them and no entry is half applied.

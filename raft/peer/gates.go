@@ -22,7 +22,7 @@ const (
 	movingKeysGate                // clients write faster than keys move to another partition
 	lockGate                      // the command's entry has met a lock; no command stops here before it is logged
 	workingMemoryGate             // the command is heavy or a piece of an upload, and its claim is not granted
-	evictionGate                  // a node is full, and eviction is going to make room
+	evictionGate                  // a node is full, and eviction is going to free memory
 	diskSpaceGate                 // the node has to grant disk space
 	gates                         // the number of gates
 )
@@ -153,9 +153,9 @@ func (p *Peer) admit(ctx actors.Context, c *command, first gate) {
 // it passes. The gate for disk space is in [Peer.admitToDisk], because it may also reduce or refuse a command.
 func (p *Peer) closedGate(now time.Duration, c *command, first gate) (g gate, isClosed bool) {
 	switch {
-	case first <= logMemoryGate && !c.isRelease && !p.hasRoomForCommand(c):
+	case first <= logMemoryGate && !c.isRelease && !p.hasLogMemoryFor(c):
 		return logMemoryGate, true
-	case first <= subscribersGate && c.longBytes > 0 && !p.feedHasRoom() && p.machine.HasMessages(c.request.Body):
+	case first <= subscribersGate && c.longBytes > 0 && !p.feedHasCapacity() && p.machine.HasMessages(c.request.Body):
 		return subscribersGate, true
 	case first <= movingKeysGate && !p.machine.Admit(c.request.Body, now):
 		return movingKeysGate, true
@@ -176,9 +176,9 @@ func (p *Peer) nextToResume(now time.Duration, g gate) int {
 	var isOpen bool
 	switch g {
 	case logMemoryGate:
-		isOpen = p.hasRoomForCommand(&queue[0].command)
+		isOpen = p.hasLogMemoryFor(&queue[0].command)
 	case subscribersGate:
-		isOpen = p.feedHasRoom()
+		isOpen = p.feedHasCapacity()
 	case movingKeysGate:
 		isOpen = !p.machine.Throttles(now)
 	case lockGate: // its only condition is betweenRounds

@@ -9,7 +9,7 @@ import (
 )
 
 // Short reads can produce long replies much faster than a link carries them. While the bulk lanes to its clients are backed
-// up, a peer therefore discards a long result, and runs the read again when there is room.
+// up, a peer therefore discards a long result, and runs the read again when the lane has capacity.
 
 const (
 	// longReplyBytes is the length from which a reply waits for its link. A reply above mostRerunBytes does not, because its
@@ -58,8 +58,8 @@ func (t *replyLanes) measure(ctx actors.Context) {
 	})
 }
 
-// hasRoom reports whether a lane may take another reply. All lanes together may hold twice the limit of one.
-func (t *replyLanes) hasRoom(lane *replyLane, limit int, now time.Duration) bool {
+// hasCapacity reports whether a lane may take another reply. All lanes together may hold twice the limit of one.
+func (t *replyLanes) hasCapacity(lane *replyLane, limit int, now time.Duration) bool {
 	total := 0
 	for _, l := range t.list {
 		if l.moves(now) {
@@ -76,7 +76,7 @@ func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 	if !isLong || limit == 0 || r.heldBytes > 0 || node == ctx.Self().Node {
 		return false
 	}
-	if l := t.find(node); (l == nil || !t.hasRoom(l, limit, now)) && !p.reads.waiting(forLink) {
+	if l := t.find(node); (l == nil || !t.hasCapacity(l, limit, now)) && !p.reads.waiting(forLink) {
 		t.measure(ctx)
 	}
 	l := t.find(node)
@@ -84,7 +84,7 @@ func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 		l = &replyLane{node: node, pending: int(actors.BulkLane(ctx, node).Pending), movedAt: now}
 		t.list = append(t.list, l)
 	}
-	if l.waiting == 0 && t.hasRoom(l, limit, now) {
+	if l.waiting == 0 && t.hasCapacity(l, limit, now) {
 		l.pending += resultBytes
 		return false
 	}
@@ -97,7 +97,7 @@ func (p *Peer) waitsForLink(ctx actors.Context, r *read, resultBytes int) bool {
 	return true
 }
 
-// pollLinks lets the reads continue whose lanes have room. It refuses the reads whose lanes have stalled.
+// pollLinks lets the reads continue whose lanes have capacity. It refuses the reads whose lanes have stalled.
 func (p *Peer) pollLinks(ctx actors.Context) {
 	t, now := &p.lanes, p.input.Now
 	if !p.reads.waiting(forLink) || now < t.nextPoll {
@@ -106,14 +106,14 @@ func (p *Peer) pollLinks(ctx actors.Context) {
 	t.measure(ctx)
 	t.pause = min(2*t.pause, mostLinkPause)
 	var l *replyLane
-	hasRoom := false
+	hasCapacity := false
 	p.reads.removeIf(forLink, func(r *read) bool {
-		if hasRoom || l == nil || l.node != r.client.Ref.Node {
+		if hasCapacity || l == nil || l.node != r.client.Ref.Node {
 			l = t.find(r.client.Ref.Node)
-			hasRoom = t.hasRoom(l, p.memory.limits.Replies, now)
+			hasCapacity = t.hasCapacity(l, p.memory.limits.Replies, now)
 		}
 		switch {
-		case hasRoom:
+		case hasCapacity:
 			l.pending, t.pause = l.pending+r.heldBytes, leastLinkPause
 			p.moveRead(r, linkCleared)
 		case now-l.movedAt >= maxStall:

@@ -7,51 +7,51 @@ import (
 
 // The marks of this package. [Marks] explains them.
 const (
-	markBeginsDamaged    = "peer/begins-damaged"
-	markPanicked         = "peer/panicked"
-	markSnapshotLost     = "peer/snapshot-lost"
-	markRestored         = "peer/restored"
-	markRestoredInVain   = "peer/restored-in-vain"
-	markStateDropped     = "peer/state-dropped"
-	markOverCeiling      = "peer/over-ceiling"
-	markCopyDropped      = "peer/copy-dropped"
-	markRefusedUnlogged  = "peer/refused-unlogged"
-	markParked           = "peer/parked-for-space"
-	markEntriesParked    = "peer/entries-parked"
-	markEntriesDivided   = "peer/entries-divided"
-	markEntriesDropped   = "peer/entries-dropped"
-	markFetchFailed      = "peer/fetch-failed"
-	markCapturedEarly    = "peer/captured-when-asked"
-	markSnapshotDamaged  = "peer/snapshot-damaged"
-	markCaptureGivenUp   = "peer/capture-given-up"
-	markCaptureObsolete  = "peer/capture-obsolete"
-	markFollowerRead     = "peer/follower-read"
-	markMetLock          = "peer/met-lock"
-	markEviction         = "peer/eviction"
-	markAwaitedEviction  = "peer/awaited-eviction"
-	markAwaitsFeed       = "peer/awaits-feed"
-	markThrottled        = "peer/throttled"
-	markAwaitsMemory     = "peer/awaits-memory"
-	markReadAwaitsMemory = "peer/read-awaits-memory"
-	markSwept            = "peer/swept"
-	markUploadRefused    = "peer/upload-refused"
-	markAbandoned        = "peer/commands-abandoned"
-	markRefusedRestoring = "peer/turned-away"
-	markChangeAnswered   = "peer/change-done-already"
-	markRemoved          = "peer/left"
-	markReAdded          = "peer/recalled"
-	markSliced           = "peer/job-suspended"
-	markDelayed          = "peer/delayed-for-memory"
-	markNoRoomForEntries = "peer/no-memory-for-entries"
-	markHeldByCapture    = "peer/held-by-capture"
-	markHeldByCompaction = "peer/held-by-compaction"
-	markHeldByLoad       = "peer/held-by-load"
-	markLoadedToSend     = "peer/loaded-to-send"
-	markKeptForArchive   = "peer/kept-for-archive"
-	markLoadedToApply    = "peer/loaded-to-apply"
-	markWaitsForLink     = "peer/read-waits-for-link"
-	markReleasedGone     = "peer/released-entries-gone"
-	markDownloadGone     = "peer/download-gone"
+	markBeginsDamaged      = "peer/begins-damaged"
+	markPanicked           = "peer/panicked"
+	markSnapshotLost       = "peer/snapshot-lost"
+	markRestored           = "peer/restored"
+	markRestoredInVain     = "peer/restored-in-vain"
+	markStateDropped       = "peer/state-dropped"
+	markOverCeiling        = "peer/over-ceiling"
+	markCopyDropped        = "peer/copy-dropped"
+	markRefusedUnlogged    = "peer/refused-unlogged"
+	markParked             = "peer/parked-for-space"
+	markEntriesParked      = "peer/entries-parked"
+	markEntriesDivided     = "peer/entries-divided"
+	markEntriesDropped     = "peer/entries-dropped"
+	markFetchFailed        = "peer/fetch-failed"
+	markCapturedEarly      = "peer/captured-when-asked"
+	markSnapshotDamaged    = "peer/snapshot-damaged"
+	markCaptureGivenUp     = "peer/capture-given-up"
+	markCaptureObsolete    = "peer/capture-obsolete"
+	markFollowerRead       = "peer/follower-read"
+	markMetLock            = "peer/met-lock"
+	markEviction           = "peer/eviction"
+	markAwaitedEviction    = "peer/awaited-eviction"
+	markAwaitsFeed         = "peer/awaits-feed"
+	markThrottled          = "peer/throttled"
+	markAwaitsMemory       = "peer/awaits-memory"
+	markReadAwaitsMemory   = "peer/read-awaits-memory"
+	markSwept              = "peer/swept"
+	markUploadRefused      = "peer/upload-refused"
+	markAbandoned          = "peer/commands-abandoned"
+	markRefusedRestoring   = "peer/turned-away"
+	markChangeAnswered     = "peer/change-done-already"
+	markRemoved            = "peer/left"
+	markReAdded            = "peer/recalled"
+	markSliced             = "peer/job-suspended"
+	markDelayed            = "peer/delayed-for-memory"
+	markNoMemoryForEntries = "peer/no-memory-for-entries"
+	markHeldByCapture      = "peer/held-by-capture"
+	markHeldByCompaction   = "peer/held-by-compaction"
+	markHeldByLoad         = "peer/held-by-load"
+	markLoadedToSend       = "peer/loaded-to-send"
+	markKeptForArchive     = "peer/kept-for-archive"
+	markLoadedToApply      = "peer/loaded-to-apply"
+	markWaitsForLink       = "peer/read-waits-for-link"
+	markReleasedGone       = "peer/released-entries-gone"
+	markDownloadGone       = "peer/download-gone"
 
 	// MarkStateRebuilt is reached when a running replica returns to its own snapshot, and applies entries a second time.
 	MarkStateRebuilt = "peer/state-rebuilt"
@@ -73,7 +73,7 @@ func Marks() []actors.Mark {
 		{Name: markHeldByCapture, Meaning: "a leader started a leadership transfer because commands waited for its slow snapshot"},
 		{Name: markHeldByCompaction, Meaning: "a leader started a leadership transfer because commands waited for its node to free disk space"},
 		{Name: markHeldByLoad, Meaning: "a leader started a leadership transfer because it could not read committed entries from its journal"},
-		{Name: markNoRoomForEntries, Meaning: "a follower dropped entries because it had no memory for them"},
+		{Name: markNoMemoryForEntries, Meaning: "a follower dropped entries because it had no memory for them"},
 		{Name: markLoadedToSend, Meaning: "a message to a follower waited for entries that had left memory"},
 		{Name: markKeptForArchive, Meaning: "a snapshot replaced entries that the archive lacked, so the replica kept them"},
 		{Name: markLoadedToApply, Meaning: "entries that had left memory were read again to apply them"},
@@ -98,7 +98,7 @@ func Marks() []actors.Mark {
 		{Name: markRefusedUnlogged, Meaning: "a write was rejected without a log entry, because a disk had no space even for the entry"},
 		{Name: markParked, Meaning: "a write waited until its node had granted disk space for it"},
 		{Name: markEntriesParked, Meaning: "a follower kept entries back until its node had granted disk space for them"},
-		{Name: markEntriesDivided, Meaning: "a follower divided a message that was too long for the room on its disk"},
+		{Name: markEntriesDivided, Meaning: "a follower divided a message that was too long for the free space on its disk"},
 		{Name: markEntriesDropped, Meaning: "a follower ignored entries for which its disk had no space"},
 		{Name: markFetchFailed, Meaning: "a snapshot that a replica needed could not be fetched"},
 		{Name: markCapturedEarly, Meaning: "a snapshot was started early on request"},

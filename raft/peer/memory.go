@@ -76,9 +76,9 @@ type memoryState struct {
 	told     journal.Release // as last sent to the journal
 }
 
-// hasRoomForCommand reports whether a command may enter the log now. A busy node still lets in one short command at a time, so
+// hasLogMemoryFor reports whether a command may enter the log now. A busy node still lets in one short command at a time, so
 // that large writes to one partition do not hold up the others.
-func (p *Peer) hasRoomForCommand(c *command) bool {
+func (p *Peer) hasLogMemoryFor(c *command) bool {
 	limits, pending := &p.memory.limits, p.memory.log.Undelivered+p.memory.proposed
 	switch {
 	case limits.Pending == 0:
@@ -94,9 +94,9 @@ func (p *Peer) hasRoomForCommand(c *command) bool {
 // backlogFactor is how many times [LogLimits.Pending] a follower may have on its disk without having applied it.
 const backlogFactor = 64
 
-// hasRoomForEntries reports whether to accept a leader's entries. Otherwise they are dropped, and the leader repeats them.
+// hasMemoryForEntries reports whether to accept a leader's entries. Otherwise they are dropped, and the leader repeats them.
 // Every reason to drop them ends without further entries.
-func (p *Peer) hasRoomForEntries(ctx actors.Context) bool {
+func (p *Peer) hasMemoryForEntries(ctx actors.Context) bool {
 	limits, s := &p.memory.limits, &p.status
 	if limits.Pending == 0 {
 		return true
@@ -104,7 +104,7 @@ func (p *Peer) hasRoomForEntries(ctx actors.Context) bool {
 	unappliedFixed := int(s.Last-p.applied) * (raft.EntryMemoryBytes + p.config.Raft.LongEntryBytes/2)
 	isFarBehind := unappliedFixed > limits.Pending || s.LogBytes-p.logBytes() > backlogFactor*limits.Pending
 	if limits.ReceivedFull || (isFarBehind && s.Commit > p.applied) {
-		ctx.Mark(markNoRoomForEntries)
+		ctx.Mark(markNoMemoryForEntries)
 		return false
 	}
 	return true

@@ -32,7 +32,7 @@ func TestCommandsWaitForMemory(t *testing.T) {
 	}
 }
 
-func TestLongCommandsLeaveRoomForShortCommands(t *testing.T) {
+func TestLongCommandsLeaveMemoryForShortCommands(t *testing.T) {
 	s := lead(t, 1)
 	limits, long := ample, strings.Repeat("x", 20<<10)
 	limits.Pending, limits.Waiting = 1, 16

@@ -176,7 +176,7 @@ func (p *Peer) notifyClients(ctx actors.Context) time.Duration {
 		pieces = int(c.pieces)
 	}
 	logMoves := s.entriesMove(ctx) || p.applied > s.applied
-	makesRoom := logMoves || pieces != s.pieces || p.halfApplied()
+	hasProgress := logMoves || pieces != s.pieces || p.halfApplied()
 	s.applied, s.pieces, s.next = p.applied, pieces, now+noticeInterval
 
 	round := newNoticeRound(ctx, p.status.Leader)
@@ -185,7 +185,7 @@ func (p *Peer) notifyClients(ctx actors.Context) time.Duration {
 			round.notify(c.ReturnAddress, &c.noticeAt)
 		}
 	}
-	p.notifyOfGates(round, makesRoom)
+	p.notifyOfGates(round, hasProgress)
 	p.notifyOfReads(round, logMoves)
 	return s.next
 }

@@ -210,7 +210,7 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	}
 	switch m := m.(type) {
 	case raft.Message:
-		if (len(m.Entries) == 0 || p.hasRoomForEntries(ctx)) && p.admitEntries(ctx, from, m) {
+		if (len(m.Entries) == 0 || p.hasMemoryForEntries(ctx)) && p.admitEntries(ctx, from, m) {
 			p.receiveRaft(ctx, from, m)
 		}
 	case message.Request:

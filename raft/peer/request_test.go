@@ -128,7 +128,7 @@ func TestFullLogIsOverloaded(t *testing.T) {
 	s.take()
 	s.turn(command(4, "d"))
 	s.saved()
-	expect(t, "when there is room again", responses(s.take()), "4 Done d@3")
+	expect(t, "when there is capacity again", responses(s.take()), "4 Done d@3")
 }
 
 // Only the commands that the log has not taken may be rejected.
@@ -192,9 +192,9 @@ func TestStampsSeenByClients(t *testing.T) {
 		"1 Refused the request's timestamp 18446744073709551615 exceeds the limit of 9223372036854775807", "3 Done c= at 2s", "2 Done b@2")
 }
 
-func TestStampMakesRoomInFullMachine(t *testing.T) {
+func TestStampFreesCapacityInFullMachine(t *testing.T) {
 	s := lead(t, 1)
-	s.machine.room = 90e9
+	s.machine.expiresAfter = 90e9
 	s.turn(message.Request{ID: 1, Seen: 5e9, Body: []byte("a")}, message.Request{ID: 2, Body: []byte("b")})
 	s.saved()
 	var stamps []raft.Stamp

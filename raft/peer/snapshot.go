@@ -84,7 +84,7 @@ func (p *Peer) reportLogSize(ctx actors.Context) {
 func (p *Peer) replaceNewest(index raft.Index, bytes, estimate int) {
 	s := &p.snapshots
 	p.space.replacedBytes += s.newestBytes
-	p.space.capturedBytes, p.space.olderLogBytes, p.space.restingAt = estimate, 0, 0
+	p.space.capturedBytes, p.space.olderLogBytes, p.space.idleAt = estimate, 0, 0
 	s.newestIndex, s.newestBytes, p.capture.failed = index, bytes, false
 }
 

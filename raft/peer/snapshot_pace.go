@@ -8,20 +8,20 @@ import (
 	"github.com/understudy-kv/understudy/raft"
 )
 
-// A capture leaves the processor and the disk to clients for as long as its last piece took. It rests only while it is much
+// A capture leaves the processor and the disk to clients for as long as its last piece took. It pauses only while it is much
 // faster than their writes, so it keeps up under any load.
 const (
-	longestCaptureRest = 10 * time.Millisecond
-	// captureLead is how many bytes a capture writes for each applied byte before it may rest.
+	longestCapturePause = 10 * time.Millisecond
+	// captureLead is how many bytes a capture writes for each applied byte before it may pause.
 	captureLead = 8
-	// A capture does not rest during its first briefPieces, and for at most as many after a burst of writes.
+	// A capture does not pause during its first briefPieces, and for at most as many after a burst of writes.
 	briefPieces = 16
 )
 
 type capturePace struct {
 	pieceAt time.Duration // when the last piece was begun
 	applied int           // snapshotState.appliedBytes after the last piece
-	owed    int           // the bytes to write before the next rest
+	owed    int           // the bytes to write before the next pause
 }
 
 // pauseOrWrite continues a capture whose last piece has been written.
@@ -35,7 +35,7 @@ func (p *Peer) pauseOrWrite(ctx actors.Context, c *capture) {
 		return
 	}
 	now := ctx.Now()
-	p.capture.stage, p.capture.resumeAt = capturePaused, now+min(now-pace.pieceAt+backgroundRest, longestCaptureRest)
+	p.capture.stage, p.capture.resumeAt = capturePaused, now+min(now-pace.pieceAt+backgroundPause, longestCapturePause)
 }
 
 // isSpaceShort reports whether writes to any partition may be waiting for the disk space that a capture frees. The shares of
@@ -55,7 +55,7 @@ func (p *Peer) followerMayFetch(c *capture) bool {
 	})
 }
 
-// resumeCapture continues a capture after its rest. It returns when the peer needs a turn for that, or to repeat
+// resumeCapture continues a capture after its pause. It returns when the peer needs a turn for that, or to repeat
 // a failed capture.
 func (p *Peer) resumeCapture(ctx actors.Context) (deadline time.Duration) {
 	switch c := &p.capture; {

@@ -246,7 +246,7 @@ func TestCaptureInPieces(t *testing.T) {
 	}
 }
 
-// startLongCapture returns a leader whose capture is long enough to rest, and the piece that is being written.
+// startLongCapture returns a leader whose capture is long enough to pause, and the piece that is being written.
 func startLongCapture(t *testing.T) (*stage, snapshot.Write) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.SnapshotBytes, c.Machine = 1<<30, &cappedTape{} }, 1)
 	s.elect()
@@ -261,7 +261,7 @@ func startLongCapture(t *testing.T) (*stage, snapshot.Write) {
 	return s, lastWrite(s.take())
 }
 
-func TestCaptureDoesNotRestWhileSpaceIsShort(t *testing.T) {
+func TestCaptureDoesNotPauseWhileSpaceIsShort(t *testing.T) {
 	for _, limits := range []peer.DiskLimits{{Share: 1}, {Share: 1 << 20, Hold: true}} {
 		s, pending := startLongCapture(t)
 		s.turn(command(100, "x"))
@@ -274,8 +274,8 @@ func TestCaptureDoesNotRestWhileSpaceIsShort(t *testing.T) {
 	}
 }
 
-func TestCaptureRestsOnlyUnderALightLoad(t *testing.T) {
-	for written, rests := range map[int]bool{0: false, 1: true, snapshot.PieceBytes: false} {
+func TestCapturePausesOnlyUnderALightLoad(t *testing.T) {
+	for written, pauses := range map[int]bool{0: false, 1: true, snapshot.PieceBytes: false} {
 		s, pending := startLongCapture(t)
 		if written > 0 {
 			s.turn(command(100, strings.Repeat("x", written)))
@@ -284,7 +284,7 @@ func TestCaptureRestsOnlyUnderALightLoad(t *testing.T) {
 		s.turn(wrote(pending))
 		before := len(writes(s.take()))
 		s.pass(10 * time.Millisecond)
-		if after := len(writes(s.take())); before+after != 1 || rests != (after == 1) {
+		if after := len(writes(s.take())); before+after != 1 || pauses != (after == 1) {
 			t.Errorf("after a write of %d bytes: %d pieces at once, and %d later", written, before, after)
 		}
 	}
@@ -927,8 +927,8 @@ func TestUnusableSnapshotAtStart(t *testing.T) {
 	}
 }
 
-// rests makes the peer capture a snapshot at an index and compact its log up to that snapshot.
-func (s *stage) rests(t *testing.T) raft.Index {
+// captureAndCompact makes the peer capture a snapshot at an index and compact its log up to that snapshot.
+func (s *stage) captureAndCompact(t *testing.T) raft.Index {
 	t.Helper()
 	s.keep()
 	s.saved()
@@ -953,7 +953,7 @@ func TestIdleLeaderReplacesDamagedSnapshot(t *testing.T) {
 	s.turn(command(1, "a"), command(2, "b"))
 	s.saved()
 	s.accept(3)
-	at := s.rests(t)
+	at := s.captureAndCompact(t)
 	s.turn(damagedAt(at))
 	s.saved()
 	s.accept(at + 1)
@@ -978,7 +978,7 @@ func TestIdleLeaderReplacesDamagedSnapshot(t *testing.T) {
 func TestDamagedSnapshotIsReplaced(t *testing.T) {
 	s := few(t, 4)
 	s.follow(4)
-	at := s.rests(t)
+	at := s.captureAndCompact(t)
 	s.turn(damagedAt(at))
 	expect(t, "nothing was applied since", asked(s.take()))
 	s.follow(5)

@@ -118,10 +118,10 @@ type spaceState struct {
 	excess    int     // see DiskUse
 	asked     bool    // the owner waits for a DiskUse, even if nothing has changed
 	reported  DiskUse // as last sent to the owner
-	// restingAt is the applied index at which the disk use was last computed, if nothing was in progress then.
+	// idleAt is the applied index at which the disk use was last computed, if nothing was in progress then.
 	// Otherwise it is zero.
-	restingAt raft.Index
-	lean      leanState
+	idleAt raft.Index
+	lean   leanState
 
 	estimate      int // Stored.SnapshotBytes after the last entry
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
@@ -167,8 +167,8 @@ func (p *Peer) awaitRemovals(ctx actors.Context, bytes int) {
 	}
 }
 
-// diskAtRest reports whether the disk use depends on nothing but the applied entries and the limits.
-func (p *Peer) diskAtRest() bool {
+// isDiskUseIdle reports whether the disk use depends on nothing but the applied entries and the limits.
+func (p *Peer) isDiskUseIdle() bool {
 	s, space := &p.snapshots, &p.space
 	reportDue := space.asked || space.starved
 	writing := space.pending+space.funded != 0 || len(p.backlog.entries) > 0
@@ -181,13 +181,13 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 	s, space := &p.snapshots, &p.space
 	needsLeftBehind := len(space.limits.LeftBehind) > 0 && p.leadingTerm() != 0 && p.members().NeedsMarked()
 	space.asked = space.asked || needsLeftBehind != space.reported.NeedsLeftBehind
-	atRest := p.diskAtRest()
-	if !space.reporting || (atRest && space.restingAt == p.applied && p.applied > 0) {
+	isIdle := p.isDiskUseIdle()
+	if !space.reporting || (isIdle && space.idleAt == p.applied && p.applied > 0) {
 		return
 	}
-	space.restingAt = 0
-	if atRest {
-		space.restingAt = p.applied
+	space.idleAt = 0
+	if isIdle {
+		space.idleAt = p.applied
 	}
 	if space.limits.Share > 0 && !space.trimmed && p.running() {
 		space.trimmed = true
@@ -238,7 +238,7 @@ func (p *Peer) receiveSpace(ctx actors.Context, m actors.Message) {
 	space := &p.space
 	switch m := m.(type) {
 	case DiskLimits:
-		space.limits, space.reporting, space.restingAt = m, true, 0
+		space.limits, space.reporting, space.idleAt = m, true, 0
 		p.memberTable.current = false
 		p.chooseLean(ctx)
 	case snapshot.RemovalsDone:

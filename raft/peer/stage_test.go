@@ -53,14 +53,14 @@ type stage struct {
 
 // A tape is a state machine that records the entries that it applies.
 type tape struct {
-	applied  []raft.Entry
-	words    []string // the data of the applied commands
-	captures int      // how many captures are open
-	restored bool
-	room     raft.Stamp // what RoomAfter returns
+	applied      []raft.Entry
+	words        []string // the data of the applied commands
+	captures     int      // how many captures are open
+	restored     bool
+	expiresAfter raft.Stamp // what RoomAfter returns
 }
 
-func (m *tape) RoomAfter() raft.Stamp { return m.room }
+func (m *tape) RoomAfter() raft.Stamp { return m.expiresAfter }
 
 func (m *tape) Apply(e raft.Entry) []byte {
 	m.applied = append(m.applied, e)

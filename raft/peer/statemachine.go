@@ -65,8 +65,8 @@ type CallCounter interface {
 
 // A Limited [StateMachine] holds a bounded number of items that expire as the stamps of entries grow.
 type Limited interface {
-	// RoomAfter returns zero if there is room for another item. Otherwise it returns a stamp, and an entry above that
-	// stamp makes room.
+	// RoomAfter returns zero if there is capacity for another item. Otherwise it returns a stamp, and an entry above that
+	// stamp frees capacity.
 	RoomAfter() raft.Stamp
 }
 

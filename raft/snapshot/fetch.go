@@ -255,7 +255,7 @@ func (f *fetch) mayKeep(space actors.Space) int64 {
 	return space.Reserved / slackShare
 }
 
-// fits reports whether the disk has room for a piece, and charges it to f.allowed if it uses the reserved space.
+// fits reports whether the disk has space for a piece, and charges it to f.allowed if it uses the reserved space.
 func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
 	switch {
@@ -273,8 +273,8 @@ func (f *fetch) fits(ctx actors.Context, bytes int) bool {
 // mayFit predicts whether [fetch.fits] accepts all pieces of a snapshot.
 func (f *fetch) mayFit(ctx actors.Context, bytes int) bool {
 	space, keep := actors.SpaceOf(ctx.Disk()), f.manager.keepFree
-	room := max(space.Free-keep.Bytes, 0) + int64(f.allowed) + f.mayKeep(space)
-	return space.Capacity == 0 || int64(bytes) <= min(room, space.Available()-keep.ForCaptures)
+	usable := max(space.Free-keep.Bytes, 0) + int64(f.allowed) + f.mayKeep(space)
+	return space.Capacity == 0 || int64(bytes) <= min(usable, space.Available()-keep.ForCaptures)
 }
 
 // spaceError returns the error for a piece that did not fit. While local captures are using space, the shortage does

@@ -93,10 +93,10 @@ func TestNodeWithoutSpaceStaysOutOfTheQueue(t *testing.T) {
 	l.disks[2].Resize(volume)
 	offer := s.fetch(1)
 	offer.Bytes = len(s.bytes())
-	try := func(room int) (sentPieces int, err error) {
+	try := func(usable int) (sentPieces int, err error) {
 		l.Run(time.Minute)
 		before := len(l.given)
-		l.order(2, snapshot.KeepFree{Bytes: int64(volume - room)})
+		l.order(2, snapshot.KeepFree{Bytes: int64(volume - usable)})
 		l.order(2, offer)
 		err = await[snapshot.Fetched](l, 2).Err
 		return len(l.given) - before, err

@@ -47,7 +47,7 @@
 - id: CU09
   bug: a follower with a full disk fetches one snapshot after another
   package: raft/peer
-  checks: [TestFollowerThatIsLeftBehindFetchesNothingUntilItHasRoom]
+  checks: [TestFollowerThatIsLeftBehindFetchesNothingUntilItHasSpace]
 - id: CU10
   bug: a queued fetch fails when its snapshot is replaced
   package: raft/snapshot
@@ -521,7 +521,7 @@
 - id: DV05
   bug: a full follower drops the committed entries that it lacks, although its group cannot continue without it
   package: raft/peer
-  checks: [TestFollowerExceedsItsRoomForCommittedEntriesOnlyIfItIsNeeded]
+  checks: [TestFollowerExceedsItsSpaceForCommittedEntriesOnlyIfItIsNeeded]
 - id: DV06
   bug: a leader that commits nothing does not mark its entries as needed
   package: raft/peer

@@ -13,7 +13,7 @@ const Unlimited = math.MaxInt
 type MemoryLimits struct {
 	// Full means that a member has reached its memory limit.
 	Full bool
-	// EvictionFails means that eviction cannot make room on a full member. A node that has not yet measured its memory under
+	// EvictionFails means that eviction cannot free memory on a full member. A node that has not yet measured its memory under
 	// the current rules gets the benefit of the doubt.
 	EvictionFails bool
 	// EvictableBytes is the lowest quota, and WriteBytes is the most that one write may store.
@@ -86,7 +86,7 @@ func (t *Table) NeedsMarked() bool {
 	return false
 }
 
-// FallsBehind reports whether a follower has no room, and its group continues without it.
+// FallsBehind reports whether a follower has no disk space, and its group continues without it.
 func (t *Table) FallsBehind() bool {
 	own := t.Own()
 	return own.Disk >= Full && t.LeavesBehind(own)

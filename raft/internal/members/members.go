@@ -20,7 +20,7 @@ type Member struct {
 	Quota      Quota
 
 	Disk Disk
-	// Marked means that the disk has stayed full while others had room, so groups should continue without the member.
+	// Marked means that the disk has stayed full while others had space, so groups should continue without the member.
 	Marked bool
 	// DeletionsOnly means that the disk has only the space left that it keeps for deletions.
 	DeletionsOnly bool
@@ -43,8 +43,8 @@ type Disk uint8
 
 // The disk states.
 const (
-	Ample     Disk = iota // it has room for new data
-	Full                  // it has no room for new data
+	Ample     Disk = iota // it has space for new data
+	Full                  // it has no space for new data
 	Starved               // it has no space to catch up
 	Exhausted             // it is using its reserve
 	Blocked               // it cannot write at all

@@ -200,7 +200,7 @@ func (wl *List) joinLines(now time.Duration, q message.Request, c message.Return
 	}
 }
 
-// add returns a new waiter that has joined its lines, or nil if there is no room.
+// add returns a new waiter that has joined its lines, or nil if the list is full.
 func (wl *List) add(c message.ReturnAddress, q *message.Wait, now time.Duration) *waiter {
 	bytes := message.WaiterBytes(q.Keys)
 	if q.Conditions != nil {
