@@ -38,7 +38,7 @@ func TestReadsWaitForExpiry(t *testing.T) {
 	}{
 		{op(Get, "k", ""), `ok "1" v1002`, "absent"},
 		{Op{Kind: Size}, "ok 1", "ok"},
-		{Op{Kind: Scan}, "ok 1 keys", "ok"},
+		{Op{Kind: Scan}, "ok 1 key", "ok"},
 		{Op{Kind: RandomKey}, `ok "k" 1`, "absent"},
 		{redisOp("pttl k"), `ok ":0\r\n" v1002`, `ok ":-2\r\n"`},
 	} {
@@ -91,7 +91,7 @@ func TestExpiredKeysDoNotReturn(t *testing.T) {
 		t.Errorf("an expired counter gave %s, want %s; more is due at %d", got, want, c.store.Due())
 	}
 	c.expectAt(101, "absent", op(Get, "z", ""))
-	c.expectAt(101, "ok 1 keys", Op{Kind: Scan})
+	c.expectAt(101, "ok 1 key", Op{Kind: Scan})
 	if got := c.at(101, begin, Op{Kind: Require, Key: []byte("z"), Since: 1}); got != "aborted; mismatch" {
 		t.Errorf("a watch from before the key was written gave %s", got)
 	}

@@ -28,7 +28,7 @@ func TestTypedOperationsOnCollections(t *testing.T) {
 	} {
 		c.expect("wrong-type v1002", o)
 	}
-	c.expect("ok 1 keys", Op{Kind: Scan, Type: "list"})
+	c.expect("ok 1 key", Op{Kind: Scan, Type: "list"})
 	c.expect("ok", Op{Kind: Scan, Type: "string"})
 	c.expect(`ok v1014; ok "x" v1014`, op(Put, "l", "x"), op(Get, "l", ""))
 }

@@ -183,7 +183,9 @@ func (r Result) String() string {
 	if r.Number != 0 {
 		fmt.Fprintf(&b, " %d", r.Number)
 	}
-	if r.Keys != nil {
+	if len(r.Keys) == 1 {
+		b.WriteString(" 1 key")
+	} else if r.Keys != nil {
 		fmt.Fprintf(&b, " %d keys", len(r.Keys))
 	}
 	if r.Next != nil {

@@ -129,8 +129,8 @@ func (s *Summary) failedCase(f Failure, share Share) junitCase {
 	for _, c := range e.Problems() {
 		fmt.Fprintln(&text, c)
 	}
-	fmt.Fprintf(&text, "\nruns: %d\nshortest: seed %d, %d events\nreplay: %s\n",
-		share.Runs, e.Seed, e.Report.Stats.Events, s.work.Reproduce(e))
+	fmt.Fprintf(&text, "\nruns: %d\nshortest: seed %d, %s\nreplay: %s\n",
+		share.Runs, e.Seed, FormatCount(int(e.Report.Stats.Events), "event"), s.work.Reproduce(e))
 	if f.Plan != "" && e.Run == f.Example.Run {
 		fmt.Fprintf(&text, "plan: %s\n", f.Plan)
 	}

@@ -71,7 +71,7 @@ func (s *Summary) printTotals(out io.Writer) {
 	fmt.Fprintf(w, "events\t%d\n", s.Events)
 	fmt.Fprintf(w, "operations\t%d answered, %d refused, %d with an unknown outcome\n", s.Answered, s.Failed, s.Unknown)
 	fmt.Fprintf(w, "longest pause\t%s\n", s.longestPause())
-	fmt.Fprintf(w, "committed\t%d entries in %d terms\n", s.Decided, s.Terms)
+	fmt.Fprintf(w, "committed\t%s in %s\n", FormatCount(s.Decided, "entry"), FormatCount(s.Terms, "term"))
 	fmt.Fprintf(w, "faults\t%s\n", s.faults())
 	if len(s.NeverStruck) > 0 {
 		fmt.Fprintf(w, "not injected\t%s\n", orNone(s.NeverStruck))
@@ -188,7 +188,7 @@ func (f Failure) print(out io.Writer) {
 	for _, c := range groupProblems(f.Example.Problems()) {
 		fmt.Fprintf(out, "  %s%s\n", OneLine(c.first), c.others())
 	}
-	fmt.Fprintf(out, "  shortest: %s seed %d, %d events\n", f.Scenario, f.Seed, f.Events)
+	fmt.Fprintf(out, "  shortest: %s seed %d, %s\n", f.Scenario, f.Seed, FormatCount(int(f.Events), "event"))
 	fmt.Fprintf(out, "  replay:   %s\n", f.Replay)
 	if f.Shrink != "" {
 		fmt.Fprintf(out, "  shrink:   %s\n", f.Shrink)
@@ -204,11 +204,7 @@ func (f Failure) times() string {
 	for _, s := range f.Scenarios {
 		parts = append(parts, fmt.Sprintf("%d of %s", s.Runs, s.Scenario))
 	}
-	noun := "runs"
-	if f.Runs == 1 {
-		noun = "run"
-	}
-	return fmt.Sprintf("%d %s (%s)", f.Runs, noun, strings.Join(parts, ", "))
+	return fmt.Sprintf("%s (%s)", FormatCount(f.Runs, "run"), strings.Join(parts, ", "))
 }
 
 // A problem groups the violations of one run that have the same signature. Once a guarantee is broken, the violation

@@ -21,15 +21,15 @@ type Progress struct {
 func (p Progress) String() string { return strings.Join(p.words(), "; ") }
 
 func (p Progress) words() []string {
-	runs := fmt.Sprintf("%d runs", p.Summary.Runs)
+	runs := FormatCount(p.Summary.Runs, "run")
 	if total := p.Summary.work.Len(); total < math.MaxInt {
-		runs = fmt.Sprintf("%d of %d runs", p.Summary.Runs, total)
+		runs = fmt.Sprintf("%d of %s", p.Summary.Runs, FormatCount(total, "run"))
 	}
 	speed := p.Summary.Simulated / max(p.Elapsed.Seconds(), 0.001)
 	return []string{
 		runs, p.failures(), p.left(),
 		fmt.Sprintf("%.0f simulated seconds per second", speed),
-		fmt.Sprintf("%d operations", p.Summary.Operations()),
+		FormatCount(p.Summary.Operations(), "operation"),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -237,12 +238,12 @@ func Kinds() []string {
 		check.Violated.String(), Nondeterminism}
 }
 
-// FormatCount formats a number of runs with their kind, as in "2 violations".
+// FormatCount formats a number with one of [Kinds] or a regular noun, as in "2 pass", "2 violations" and "1 entry".
 func FormatCount(n int, kind string) string {
-	if kind == check.Violated.String() && n != 1 {
-		kind += "s" // the other kinds have no plural
+	if kind != check.Violated.String() && slices.Contains(Kinds(), kind) { // these kinds have no plural
+		return fmt.Sprintf("%d %s", n, kind)
 	}
-	return fmt.Sprintf("%d %s", n, kind)
+	return plural.Count(n, kind)
 }
 
 // Kind returns the kind of the outcome, which is one of [Kinds].

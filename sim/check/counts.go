@@ -45,7 +45,7 @@ func (c *Counts) Unsuited() error {
 	tooMany := c.owed && down == 0
 	tooFew := m.AutoGrow && m.Level >= directory.ResizeLevel && up > m.Settings.Replicas && m.Partitions() < 16
 	if tooMany || tooFew {
-		return fmt.Errorf("the automatic partition count is still %d, with %d nodes and a replication factor of %d", m.Partitions(), up, m.Settings.Replicas)
+		return fmt.Errorf("the automatic partition count is still %d, with a node count of %d and a replication factor of %d", m.Partitions(), up, m.Settings.Replicas)
 	}
 	return nil
 }

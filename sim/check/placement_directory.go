@@ -34,7 +34,7 @@ func (d *Directory) mustMatchPartitions() {
 		return of(m.DirectoryOwners), partitions
 	}
 	if has, want := spare(func(o ring.Member) bool { return !dead(m, o) }); has < want {
-		d.consensus.violate(PlacedWell, g, "its owners %d tolerate %d failures, but the partitions tolerate %d", m.DirectoryOwners, has, want)
+		d.consensus.violate(PlacedWell, g, "its owners %d have a failure tolerance of %d, but the partitions have %d", m.DirectoryOwners, has, want)
 	}
 	zones := zoneNames(m)
 	if m.Replicas == 1 && len(zones) == 2 { // the directory group keeps three replicas, so it depends on one of the zones

@@ -47,7 +47,7 @@ func (r *run) writeEverywhere(client actors.Ref) error {
 		return r.waitFor(func() bool { return len(writable) == partitions }, limit)
 	}
 	if !r.whileCopying(attempt) {
-		return fmt.Errorf("only %d of %d partitions accepted a write within %v of healing", len(writable), partitions, limit)
+		return fmt.Errorf("not every partition accepted a write within %v of healing: only %d of %d did", limit, len(writable), partitions)
 	}
 	return nil
 }
@@ -304,7 +304,7 @@ func (r *run) findPileUp() error {
 			continue // the server is down because its disk was wiped
 		}
 		if waiting := r.world.MailboxLen(n); waiting > 0 {
-			return fmt.Errorf("%d messages are still queued in the mailboxes of node %v", waiting, n)
+			return fmt.Errorf("the mailboxes of node %v still have a total length of %d", n, waiting)
 		}
 		if err := r.piledOn(n); err != nil {
 			return err
@@ -317,7 +317,7 @@ func (r *run) findPileUp() error {
 func (r *run) piledOn(n actors.NodeID) error {
 	d, generations := r.disks[n], 0
 	if waiting := d.Waiting(); waiting > 0 {
-		return fmt.Errorf("the disk of node %v has %d pending operations", n, waiting)
+		return fmt.Errorf("the disk of node %v still has a queue of length %d", n, waiting)
 	}
 	for _, l := range d.Logs() {
 		if strings.HasPrefix(l, journal.Name+"-") {

@@ -120,7 +120,7 @@ func (r *run) findWork() (rule string, err error) {
 	case !m.Bootstrapped():
 		return check.Progress, errors.New("the directory group has not started")
 	case r.fleet.unanswered > 0 || r.world.InFlight(Operator) > 0:
-		return check.Progress, fmt.Errorf("%d commands to the directory group are unanswered", r.fleet.unanswered)
+		return check.Progress, fmt.Errorf("the directory group has not answered %d of its commands", r.fleet.unanswered)
 	}
 	for _, member := range m.Members {
 		switch runs := slices.Contains(r.servers, actors.NodeID(member.ID)); {
@@ -199,7 +199,7 @@ func (r *run) checkControllerRests() {
 		r.world.RunUntil(r.over, idleTime)
 	}
 	if made := r.newestMap().Epoch - epoch; made > 0 || asked > maxIdleRounds {
-		r.failf(check.ControllerRests, "during %v of idle time, the controller changed the cluster map %d times and requested the status of node %v %d times", idleTime, made, first, asked)
+		r.failf(check.ControllerRests, "during %v of idle time, the controller was active (map changes: %d, status requests to node %v: %d)", idleTime, made, first, asked)
 	}
 }
 
@@ -220,7 +220,7 @@ func (r *run) describeMap() (lines []string) {
 		lines = append(lines, fmt.Sprintf("  the exceptions to the ring are %+v", m.Balance.Exceptions))
 	}
 	if m.Resize.Partitions != 0 {
-		lines = append(lines, fmt.Sprintf("  %d partitions were requested, with epoch %d; the logs have %v", m.Resize.Partitions, m.Resize.Epoch, r.layout()))
+		lines = append(lines, fmt.Sprintf("  a partition count of %d was requested, with epoch %d; the logs have %v", m.Resize.Partitions, m.Resize.Epoch, r.layout()))
 	}
 	for _, w := range r.monitor.waits {
 		lines = append(lines, "  the controller reports: "+w.Reason)

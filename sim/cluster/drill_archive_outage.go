@@ -54,7 +54,7 @@ func (r *run) checkArchiveOutage() {
 	r.startFollower()
 	isNew := func(from raft.Stamp) bool { return from >= stoppedAt } // earlier gaps are reported again, because no map records them
 	if !r.waitFor(func() bool { return a.reached >= 2 }, healLimit) || slices.ContainsFunc(a.gaps, isNew) {
-		r.failf(check.ArchivesSurviveOutages, "after an outage of %v at timestamp %d, the archive has %d new checkpoints, and gaps after %v",
+		r.failf(check.ArchivesSurviveOutages, "after an outage of %v at timestamp %d, the archive has a new checkpoint count of %d, and gaps after %v",
 			snapshots*pause, stoppedAt, a.reached, a.gaps)
 	}
 }

@@ -139,7 +139,7 @@ func (d *drill) expireIdly() {
 	d.expect(d.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",
 		d.stored()-before, keys, d.run.world.Now()-began)
 	d.sleep(due + expiryLag + promptly - d.run.world.Now())
-	d.expect(d.stored() == before, check.ExpiredRemoved, "%d keys are still stored %v after they expired", d.stored()-before, expiryLag+promptly)
+	d.expect(d.stored() == before, check.ExpiredRemoved, "the store still holds %d of the keys %v after they expired", d.stored()-before, expiryLag+promptly)
 	entries = d.run.monitor.consensus.Committed(d.group()) - entries
 	allowed := 4
 	if d.run.allPartitionsHave(store.PacingLevel) {

@@ -253,7 +253,7 @@ func (r *run) checkWaitersInOrder() {
 	entries, comparison := consensus.Committed(g), r.countComparison(g)
 	r.world.RunUntil(r.over, idleTime)
 	if added := int(consensus.Committed(g)-entries) - *probes - *comparison; added > 0 {
-		fail(check.WaitingIsFree, "%d entries were committed during %v in which clients were only waiting", added, idleTime)
+		fail(check.WaitingIsFree, "the commit index rose by %d during %v in which clients were only waiting", added, idleTime)
 	}
 	for i := range 2 * lineLength {
 		element, parked := fmt.Sprint("element-", i), l.join()
@@ -268,7 +268,7 @@ func (r *run) checkWaitersInOrder() {
 		r.waitFor(func() bool { return taker() >= 0 }, healLimit)
 		switch got := taker(); {
 		case got < 0:
-			fail(check.WaitersServed, "%d clients stayed blocked for %v although an element was available", len(l.waiters)-i, healLimit)
+			fail(check.WaitersServed, "%d of the clients stayed blocked for %v although an element was available", len(l.waiters)-i, healLimit)
 			return
 		case l.waiters[got].Err != nil: // its session has expired
 			return

@@ -77,7 +77,7 @@ func (r *run) findSlowDisk(m ring.Map) error {
 		case member.LeftBehind:
 			return fmt.Errorf("node %v is still left behind", n)
 		case report.stalls >= suspectStalls:
-			return fmt.Errorf("node %v still reports %d stalls of its disk", n, report.stalls)
+			return fmt.Errorf("node %v still reports a stall count of %d for its disk", n, report.stalls)
 		case mayHaveStalled && report.at < r.plan.Duration:
 			return fmt.Errorf("node %v has not reported on its disk since healing", n)
 		}

@@ -82,9 +82,9 @@ func (r *run) findUnfinishedResize() error {
 	m, layout := r.newestMap(), r.layout()
 	switch want := cmp.Or(m.Resize.Partitions, m.Partitions()); {
 	case m.Resizing():
-		return fmt.Errorf("the change to %d partitions has not ended at %v; the controller reports %v", want, layout, r.monitor.waits)
+		return fmt.Errorf("the change to a partition count of %d has not ended at %v; the controller reports %v", want, layout, r.monitor.waits)
 	case m.Partitions() != want || layout.Changing() || layout.Count != want:
-		return fmt.Errorf("the cluster should have %d partitions, but the map has %d and the logs have %v", want, m.Partitions(), layout)
+		return fmt.Errorf("the partition count should be %d, but the map has %d and the logs have %v", want, m.Partitions(), layout)
 	}
 	return r.monitor.decisions.counts.Unsuited()
 }

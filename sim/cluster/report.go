@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -322,7 +323,7 @@ func (r *run) describeGroup(partition int) []string {
 	if r.monitor.consensus.Terms(g) > 0 {
 		leader = fmt.Sprintf("the last known leader is node %d", r.monitor.leaders[g])
 	}
-	lines := []string{fmt.Sprintf("%v with members %v: %s; %d entries are committed", g, members, leader, r.monitor.consensus.Committed(g))}
+	lines := []string{fmt.Sprintf("%v with members %v: %s; %s", g, members, leader, plural.Count(r.monitor.consensus.Committed(g), "committed entry"))}
 	for _, n := range r.servers {
 		if f := r.monitor.consensus.Replica(g, check.Node(n)); members.Has(check.Node(n)) || f.Last > 0 {
 			lines = append(lines, fmt.Sprintf("  node %v%s: %s", n, r.health(n, f), r.describeReplica(replicaID{g, n}, f)))
@@ -343,10 +344,10 @@ func (r *run) health(n actors.NodeID, f check.ReplicaState) (text string) {
 		text += ", damaged"
 	}
 	if d := r.disks[n].Waiting(); d > 0 {
-		text += fmt.Sprintf(", %d pending disk operations", d)
+		text += ", " + plural.Count(d, "pending disk operation")
 	}
 	if waiting := r.world.MailboxLen(n); waiting > 0 {
-		text += fmt.Sprintf(", %d queued messages", waiting)
+		text += ", " + plural.Count(waiting, "queued message")
 	}
 	return text
 }

@@ -252,7 +252,7 @@ func (r *run) checkArchiveContinues() {
 	a.wanted, a.reached = true, 0
 	r.startFollower()
 	if limit := healLimit + r.extraTime(); !r.whileCopying(func() bool { return r.waitFor(caughtUp, limit) }) {
-		r.failf(check.ArchivesContinue, "%v after healing, the archive has %d new checkpoints, and the ranges %v", limit, a.reached, ranges)
+		r.failf(check.ArchivesContinue, "%v after healing, the archive has a new checkpoint count of %d, and the ranges %v", limit, a.reached, ranges)
 	}
 	r.checkArchiveOutage()
 	r.endArchive()

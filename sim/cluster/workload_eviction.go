@@ -235,7 +235,7 @@ func (r *run) expectNeverFits(ops []store.Op) {
 		r.world.RunUntil(r.over, time.Second)
 		r.expectNeverFits(ops)
 	default:
-		r.failf(check.MemoryLimited, "a write above the memory limit returned %v and evicted %d keys\nrequest: %v", outcomeOf(results), evicted, call)
+		r.failf(check.MemoryLimited, "a write above the memory limit returned %v and evicted %d of the keys\nrequest: %v", outcomeOf(results), evicted, call)
 	}
 }
 

@@ -100,7 +100,7 @@ func (r *run) popJobs(chance *sim.Stream) {
 		jobs := r.seeJobs(&c.Results[0])
 		receipt, _ := c.Results[0].Receipt(&pop)
 		if receipt.Count != uint64(len(jobs)) {
-			r.failf(check.JobsKept, "a pop returned %d jobs, but its receipt is for %d\n%v", len(jobs), receipt.Count, pop)
+			r.failf(check.JobsKept, "a pop returned %d of the jobs, but its receipt is for %d\n%v", len(jobs), receipt.Count, pop)
 		} else if len(jobs) > 0 {
 			r.world.After(delay, func() { r.deliverJobs(chance, jobDelivery{receipt, jobs, began, isLost}) })
 		}

@@ -411,7 +411,7 @@ func (d *drill) countedReceivers() {
 	all := d.subscribeEverywhere()
 	began := d.run.world.Now()
 	count := d.publish()
-	d.expect(count == len(all), check.ReceiversCounted, "a message had %d receivers instead of %d", count, len(all))
+	d.expect(count == len(all), check.ReceiversCounted, "a message had a receiver count of %d instead of %d", count, len(all))
 	d.expect(d.run.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", d.run.world.Now()-began)
 	for _, c := range all {
 		d.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)

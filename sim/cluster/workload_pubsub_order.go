@@ -123,14 +123,14 @@ func (a *announcement) done(c *router.Call) {
 	if c.Err != nil || failed || a.run.level < store.CorrectionLevel {
 		return
 	}
-	connection := fmt.Sprintf("client %v after %d crashes", a.client.Node, a.run.pushes.lives[a.client.Node])
+	connection := fmt.Sprintf("client %v with a crash count of %d", a.client.Node, a.run.pushes.lives[a.client.Node])
 	places := []check.Place{{Sequence: connection, Number: a.number}}
 	microseconds, numbers := a.parse(c)
 	for i, key := range a.counters {
 		if a.flushes != a.run.pushes.messages.Flushes() || i >= len(numbers) {
 			break
 		}
-		at := check.Place{Sequence: fmt.Sprintf("%s after %d flushes", key, a.flushes), Number: numbers[i]}
+		at := check.Place{Sequence: fmt.Sprintf("%s with a flush count of %d", key, a.flushes), Number: numbers[i]}
 		places = append(places, at)
 		if microseconds != 0 && a.run.clocksAgree() {
 			a.run.pushes.messages.TimeRead(at, microseconds)

@@ -138,7 +138,7 @@ func (r *run) checkStreamReaders() {
 	}
 	wakeAll := func(op store.Op) {
 		if r.ask(0, op).Code == store.OK && !r.waitFor(func() bool { return len(waiting) == 0 }, healLimit) && !r.over() {
-			r.failf(check.WaitersServed, "%d readers of a stream stayed blocked for %v after %v", len(waiting), healLimit, op)
+			r.failf(check.WaitersServed, "%d of the readers of a stream stayed blocked for %v after %v", len(waiting), healLimit, op)
 		}
 	}
 	for range lineLength {

@@ -100,7 +100,7 @@ func (r *run) checkUsers(p *usersProcess, users directory.Users, admission direc
 	var problem string
 	switch {
 	case encoded != w.encoded[users.Version] || (!w.live && r.logins == nil && uint64(len(users.List)) != users.Version):
-		problem = fmt.Sprintf("has %d users that are not version %d", len(users.List), users.Version)
+		problem = fmt.Sprintf("has a user list of length %d that is not version %d", len(users.List), users.Version)
 	case users.Version < p.version:
 		problem = fmt.Sprintf("went back from version %d of the users to version %d", p.version, users.Version)
 	case admission == directory.Admitted && !p.served && users.Version < p.committed && !blind:

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -138,15 +139,8 @@ func SizeOf(p plan.Plan) Size {
 
 // String prints a size in one line.
 func (n Size) String() string {
-	return fmt.Sprintf("%s, %s, %s, %s, %s, %v", countOf(n.Faults, "fault"), countOf(n.Operations, "operation"),
-		countOf(n.Clients, "client"), countOf(n.Nodes, "node"), countOf(n.Conditions, "condition"), n.Duration)
-}
-
-func countOf(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
+	return fmt.Sprintf("%s, %s, %s, %s, %s, %v", plural.Count(n.Faults, "fault"), plural.Count(n.Operations, "operation"),
+		plural.Count(n.Clients, "client"), plural.Count(n.Nodes, "node"), plural.Count(n.Conditions, "condition"), n.Duration)
 }
 
 // A candidate is a plan that may replace the smallest plan so far.

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 )
 
 // A goroutine is the parsed stack trace of a goroutine.
@@ -283,7 +285,7 @@ func describe(list []*goroutine) string {
 		}
 	}
 	if more := len(stories) - maxDescribed; more > 0 {
-		fmt.Fprintf(&b, "and goroutines at %d other places\n", more)
+		fmt.Fprintf(&b, "and goroutines at %s\n", plural.Count(more, "other place"))
 	}
 	return b.String()
 }
@@ -303,7 +305,7 @@ func listFrames(frames []frame) string {
 		fmt.Fprintf(&b, "    %v\n", f)
 	}
 	if more := len(frames) - maxFrames; more > 0 {
-		fmt.Fprintf(&b, "    and %d more callers\n", more)
+		fmt.Fprintf(&b, "    and %s\n", plural.Count(more, "more caller"))
 	}
 	return b.String()
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/report"
 )
 
@@ -182,7 +183,7 @@ func (r *recording) read(from *conn, s *segment) *passage {
 		*rest = behind
 		p.values = append(p.values, v)
 	}
-	text := fmt.Sprintf("%d bytes", len(s.bytes))
+	text := plural.Count(len(s.bytes), "byte")
 	switch {
 	case program && len(p.values) > 0:
 		text = join(p.values, len(p.values), "; ", value.command)

@@ -91,7 +91,7 @@ func TestBackupChecks(t *testing.T) {
 	stall := "echo " + backup.ErrStalled.Error() + "; exit 1"
 	for command, want := range map[string]string{
 		stall:                   "",
-		"exit 0":                "has 0 elements",
+		"exit 0":                "with a length of 0",
 		`echo >>"$2"`:           "is not valid",
 		"echo what; exit 1":     "faults do not explain",
 		`echo >>"$2"; ` + stall: "changed the earlier file",

@@ -81,7 +81,7 @@ func (h *goHistory) acknowledgedLengths() map[string]int { return maps.Clone(h.a
 func findMissing(t listappend.Transaction, acknowledged map[string]int) string {
 	for _, op := range t.Ops {
 		if len(op.Read) < acknowledged[op.Key] {
-			return fmt.Sprintf("has %d elements in %q, but %d had been acknowledged", len(op.Read), op.Key, acknowledged[op.Key])
+			return fmt.Sprintf("has %q with a length of %d, but the acknowledged length was %d", op.Key, len(op.Read), acknowledged[op.Key])
 		}
 	}
 	return ""

@@ -82,7 +82,7 @@ func (r *run) findUnsettled() error {
 // findUnfinishedResize returns an error while the partition count changes.
 func (r *run) findUnfinishedResize() error {
 	if m := r.view.Map; m.Resizing() {
-		return fmt.Errorf("the change to %d partitions has not ended", m.Resize.Partitions)
+		return fmt.Errorf("the change to a partition count of %d has not ended", m.Resize.Partitions)
 	}
 	return nil
 }

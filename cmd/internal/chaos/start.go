@@ -118,7 +118,7 @@ func (r *run) findUnready() error {
 	}
 	for p, owners := range r.view.Owners {
 		if len(owners) < r.Plan.Cluster.Replication {
-			return fmt.Errorf("partition %d has only %d replicas", p, len(owners))
+			return fmt.Errorf("partition %d has a replica count of only %d", p, len(owners))
 		}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
+	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -25,9 +26,9 @@ func (c Config) Check() error {
 	if p.Servers() <= MaxNodes {
 		return nil
 	}
-	needed := fmt.Sprint(p.Cluster.Nodes, " nodes")
+	needed := campaign.FormatCount(p.Cluster.Nodes, "node")
 	if p.Elastic.Spare > 0 {
-		needed += fmt.Sprintf(" and %d spare nodes", p.Elastic.Spare)
+		needed += " and " + campaign.FormatCount(p.Elastic.Spare, "spare node")
 	}
 	return fmt.Errorf("the plan needs %s, but at most %d can run on one machine; choose fewer with --nodes, or edit the file", needed, MaxNodes)
 }

@@ -27,7 +27,7 @@ var deterministic = []string{
 	"kv/internal/scripting/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/detour", "kv/internal/placement/reach", "kv/internal/placement/related", "kv/internal/placement/rules",
 	"kv/internal/placement/balance", "kv/internal/placement/zones", "kv/internal/access/gate", "kv/internal/scripting/functions", "kv/internal/waitable",
 	"kv/internal/coordinator", "kv/internal/space", "kv/backup", "kv/archive",
-	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report",
+	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report", "sim/internal/plural",
 }
 
 // shells are the files of those packages that may use goroutines, locks and

@@ -26,7 +26,7 @@
       <failure message="progress at 1s: 1 of 4 partitions accepted" type="violation">progress at 1s: 1 of 4 partitions accepted&#xA;convergence at 2s: consequence 1 of the first&#xA;convergence at 3s: consequence 2 of the first&#xA;&#xA;runs: 1&#xA;shortest: seed 1, 70 events&#xA;replay: understudy sim replay ./mine.yaml --seed 1&#xA;</failure>
     </testcase>
     <testcase name="inconclusive: the linearizability check (Porcupine) timed out" classname="./mine.yaml" time="1.000">
-      <error message="inconclusive at 10s: the linearizability check (Porcupine) timed out" type="inconclusive">inconclusive at 10s: the linearizability check (Porcupine) timed out&#xA;&#xA;runs: 1&#xA;shortest: seed 4, 1 events&#xA;replay: understudy sim replay ./mine.yaml --seed 4&#xA;</error>
+      <error message="inconclusive at 10s: the linearizability check (Porcupine) timed out" type="inconclusive">inconclusive at 10s: the linearizability check (Porcupine) timed out&#xA;&#xA;runs: 1&#xA;shortest: seed 4, 1 event&#xA;replay: understudy sim replay ./mine.yaml --seed 4&#xA;</error>
     </testcase>
     <testcase name="vacuous: missing loss" classname="./mine.yaml" time="1.000">
       <error message="vacuous at 10s: missing loss" type="vacuous">vacuous at 10s: missing loss&#xA;&#xA;runs: 1&#xA;shortest: seed 2, 5 events&#xA;replay: understudy sim replay ./mine.yaml --seed 2&#xA;</error>

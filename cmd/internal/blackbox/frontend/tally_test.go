@@ -91,7 +91,7 @@ func (t *tally) add(o outcome) {
 	}
 	if time.Since(t.reported) >= progressInterval {
 		t.reported = time.Now()
-		fmt.Fprintf(os.Stderr, "frontend: %d runs, %d failed, %v\n", t.runs, t.failed, time.Since(t.began).Round(time.Second))
+		fmt.Fprintf(os.Stderr, "frontend: %s, %d failed, %v\n", campaign.FormatCount(t.runs, "run"), t.failed, time.Since(t.began).Round(time.Second))
 	}
 }
 
@@ -132,8 +132,8 @@ func (t *tally) print(out io.Writer) {
 			fmt.Fprintf(out, "%-40s %d\n", m.Name, t.marks[m.Name])
 		}
 	}
-	fmt.Fprintf(out, "\n%d runs with %d commands in %v; %d repeated; %d failed\n",
-		t.runs, t.calls, time.Since(t.began).Round(time.Second), t.repeated, t.failed)
+	fmt.Fprintf(out, "\n%s with %s in %v; %d repeated; %d failed\n", campaign.FormatCount(t.runs, "run"),
+		campaign.FormatCount(t.calls, "command"), time.Since(t.began).Round(time.Second), t.repeated, t.failed)
 	if t.pauses.Longest > 0 {
 		fmt.Fprintf(out, "longest pause %v\n", t.pauses)
 	}
