@@ -55,7 +55,7 @@ func TestWrongUse(t *testing.T) {
 		{[]string{"sim", "run", "calm", "--shard", "3/9223372036854775807"}, "must be at most 1048576"},
 		{[]string{"sim", "run", "calm", "--shard", "3"}, `shard "3" is not of the form 3/16`},
 		{[]string{"sim", "run", "calm", "--shard", "16/16"}, "numbered from 0/16 to 15/16"},
-		{[]string{"sim", "run", "calm", "--shard", "3/16", "--seeds", "3"}, "--shard 3/16 is empty with 3 seeds"},
+		{[]string{"sim", "run", "calm", "--shard", "3/16", "--seeds", "3"}, "--shard 3/16 is empty with --seeds 3"},
 		{[]string{"sim", "run", "calm", "--junit", t.TempDir()}, "is a directory"},
 		{[]string{"sim", "run", "calm", "--save-plans", foreign}, "not a directory"},
 		{[]string{"sim", "run", "calm", "--cpuprofile", t.TempDir()}, "--cpuprofile: open"},

@@ -265,7 +265,7 @@ func (c *chaosCampaign) run(ctx context.Context) error {
 		failed = errors.Join(failed, encoder.Encode(c.summary))
 	} else {
 		fmt.Fprintln(c.out)
-		c.summary.Print(c.out)
+		c.summary.Print(folded(c.out))
 	}
 	return exitOf(c.summary.Summary, failed)
 }
@@ -284,7 +284,7 @@ func (c *chaosCampaign) runOne(ctx context.Context, run campaign.Run) error {
 	name := c.work.Scenarios[run.Scenario].Name
 	title := fmt.Sprintf("%s seed %d", name, p.Seed)
 	config := chaos.Config{Plan: p, Program: c.binary, From: c.from, Only: c.workloads, Dir: dir, Progress: c.progress(title)}
-	chaos.PrintOmissions(c.errs, c.summary.Note(config.Omissions()))
+	chaos.PrintOmissions(folded(c.errs), c.summary.Note(config.Omissions()))
 
 	began := time.Now()
 	result, failed := chaos.Run(ctx, config)
@@ -298,7 +298,7 @@ func (c *chaosCampaign) runOne(ctx context.Context, run campaign.Run) error {
 		out = io.Discard
 	}
 	fmt.Fprintf(out, "%s %s (%v)\n", strings.ToUpper(verdict.String()), title, took.Round(time.Second))
-	result.PrintProblems(out)
+	result.PrintProblems(folded(out))
 
 	replay := c.replay(name, p, saved)
 	interrupted := verdict == check.Inconclusive && failed == nil

@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
+	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/mutants"
 )
@@ -119,7 +120,7 @@ func simMutants(cmd *cobra.Command, ids []string, f mutantFlags) (err error) {
 		}
 		if !f.json {
 			_ = bar.Clear()
-			printMutant(cmd.OutOrStdout(), m, find, right)
+			printMutant(folded(cmd.OutOrStdout()), m, find, right)
 		}
 		_ = bar.Add(1)
 	})
@@ -167,7 +168,7 @@ func printMutant(out io.Writer, m mutants.Mutant, f mutants.Find, right bool) {
 	}
 	fmt.Fprintf(out, "%-6s %6.1f s  %s: %s\n", m.ID, f.Seconds, m.Bug, fate)
 	if s := f.Shrunk; s != nil {
-		fmt.Fprintf(out, "       from %s\n       to   %s\n       with %d replays in %.1f s\n", s.Original, s.Minimal, s.Runs, s.Seconds)
+		fmt.Fprintf(out, "       from %s\n       to   %s\n       with %s in %.1f s\n", s.Original, s.Minimal, campaign.FormatCount(s.Runs, "replay"), s.Seconds)
 	}
 }
 

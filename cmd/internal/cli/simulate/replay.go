@@ -103,7 +103,7 @@ func simReplay(cmd *cobra.Command, p plan.Plan, f replayFlags, events *eventPrin
 			return err
 		}
 	}
-	printReport(out, report)
+	printReport(folded(out), report)
 	runVerdict(report, f).print(out)
 	fmt.Fprintf(out, "\nverdict %v\ntrace %016x\n", report.Verdict, report.Hash) // scripts read the last lines
 	return exitFor(report.Verdict)
@@ -123,7 +123,7 @@ func (f replayFlags) outputs(out io.Writer, events *eventPrinter) (list []replay
 	if f.story {
 		teller := report.NewStory()
 		list = append(list, replayOutput{teller.Observe, func(r cluster.Report) error {
-			_, err := io.WriteString(out, teller.Tell(r))
+			_, err := io.WriteString(folded(out), teller.Tell(r))
 			return err
 		}})
 	}
@@ -163,13 +163,14 @@ func writePage(f replayFlags, seen *report.Recorder, r cluster.Report) error {
 
 func printReport(out io.Writer, r cluster.Report) {
 	p := r.Plan
-	fmt.Fprintf(out, "plan: %d nodes, %d partitions with %d replicas each, %d clients, %d keys, leases %v\n",
-		p.Cluster.Nodes, p.Cluster.Partitions, p.Cluster.Replication, p.Work.Clients, p.Work.Keys, p.Cluster.Leases)
+	count := campaign.FormatCount
+	fmt.Fprintf(out, "plan: %s, %s with %s, %s, %s, leases %v\n", count(p.Cluster.Nodes, "node"), count(p.Cluster.Partitions, "partition"),
+		count(p.Cluster.Replication, "replica"), count(p.Work.Clients, "client"), count(p.Work.Keys, "key"), p.Cluster.Leases)
 	for _, f := range r.Faults {
 		fmt.Fprintf(out, "fault: %s %d\n", campaign.FaultLabel(f.Name), f.Count)
 	}
-	fmt.Fprintf(out, "operations: %d answered, %d refused, %d with an unknown outcome\ncommitted: %d entries in %d terms\n",
-		r.Answered, r.Failed, r.Unknown, r.Decided, r.Terms)
+	fmt.Fprintf(out, "operations: %d answered, %d refused, %d with an unknown outcome\ncommitted: %s in %s\n",
+		r.Answered, r.Failed, r.Unknown, count(r.Decided, "entry"), count(r.Terms, "term"))
 	fmt.Fprintf(out, "longest pause: %v\n", r.Pauses)
 	for _, v := range r.Violations {
 		fmt.Fprintf(out, "violation: %v\n", v)

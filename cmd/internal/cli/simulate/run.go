@@ -126,7 +126,7 @@ func (f runFlags) runner(names []string) (campaign.Runner, error) {
 	}
 	work := campaign.Work{Scenarios: chosen, First: sim.Seed(f.first), Seeds: f.seeds, Shard: shard, Program: cli.Program}
 	if work.Len() == 0 {
-		return campaign.Runner{}, fmt.Errorf("--shard %v is empty with %d seeds; use more --seeds or fewer shards", shard, f.seeds)
+		return campaign.Runner{}, fmt.Errorf("--shard %v is empty with --seeds %d; use more --seeds or fewer shards", shard, f.seeds)
 	}
 	return campaign.Runner{
 		Work: work, Workers: f.workers, Environment: environment, Limit: f.budget, StopAfter: f.stopAfter,
@@ -194,7 +194,7 @@ func simRun(cmd *cobra.Command, names []string, f runFlags) error {
 		debug.SetGCPercent(collectorPercent)
 		defer runtime.KeepAlive(make([]byte, ballastBytes))
 	}
-	var failures io.Writer = cmd.OutOrStdout()
+	failures := folded(cmd.OutOrStdout())
 	if f.json {
 		failures = io.Discard
 	}
@@ -261,7 +261,7 @@ func (f runFlags) write(sum *campaign.Summary, work campaign.Work, out io.Writer
 	if f.marks {
 		sum.PrintMarks(out)
 	}
-	sum.Print(out)
+	sum.Print(folded(out))
 	return failed
 }
 

@@ -129,7 +129,7 @@ func simShrink(cmd *cobra.Command, p plan.Plan, f shrinkFlags) error {
 	if f.json {
 		return json.NewEncoder(cmd.OutOrStdout()).Encode(result)
 	}
-	result.print(cmd.OutOrStdout())
+	result.print(folded(cmd.OutOrStdout()))
 	return nil
 }
 
@@ -160,7 +160,7 @@ func (r shrinkResult) print(out io.Writer) {
 	fmt.Fprintf(out, "violation  %s\n", first)
 	fmt.Fprintf(out, "from       %v\n", r.Original)
 	fmt.Fprintf(out, "to         %v\n", r.Minimal)
-	fmt.Fprintf(out, "after      %d runs in %.1f s", r.Runs, r.Seconds)
+	fmt.Fprintf(out, "after      %s in %.1f s", campaign.FormatCount(r.Runs, "run"), r.Seconds)
 	if !r.Complete {
 		fmt.Fprint(out, "; further shrinking may be possible")
 	}
@@ -193,6 +193,6 @@ func (p *shrinkProgress) update(to shrink.Progress) {
 		return
 	}
 	p.shown = now
-	line := fmt.Sprintf("shrinking (%s pass), %d runs in %.0f s: %v", to.Pass, to.Runs, now.Sub(p.began).Seconds(), to.Size)
+	line := fmt.Sprintf("shrinking (%s pass), %s in %.0f s: %v", to.Pass, campaign.FormatCount(to.Runs, "run"), now.Sub(p.began).Seconds(), to.Size)
 	p.Show(line, func(width int) string { return line[:min(len(line), width)] })
 }

@@ -1,11 +1,8 @@
 package simulate
 
 import (
-	"cmp"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
@@ -18,6 +15,12 @@ import (
 
 // textWidth fits a terminal of 80 columns.
 const textWidth = 79
+
+// folded returns a writer that fits prose into the width of a terminal, and leaves commands whole. Pipes and files get
+// the exact lines.
+func folded(out io.Writer) io.Writer {
+	return terminal.Fold(out, terminal.Width(out), cli.Program+" ")
+}
 
 // A verdict explains the result of one or more runs in sentences.
 type verdict struct {
@@ -39,6 +42,9 @@ func campaignVerdict(sum *campaign.Summary, work campaign.Work) verdict {
 	v := verdict{
 		worst: sum.Verdict(), runs: sum.Runs, failing: sum.Failing(), faults: sum.Faults,
 		answered: sum.Answered, failed: sum.Failed, unknown: sum.Unknown,
+	}
+	if v.worst == check.Inconclusive { // vacuous runs do not count
+		v.failing = sum.Verdicts[v.worst.String()]
 	}
 	for i, s := range work.Scenarios {
 		v.hasSessions = v.hasSessions || (s.Workload.Sessions > 0 && sum.Scenarios[i].Runs > 0)
@@ -86,6 +92,9 @@ func runVerdict(r cluster.Report, f replayFlags) verdict {
 		v.failing = 1
 	}
 	v.addViolations(r.Violations)
+	if r.Judgement.Verdict == check.Violated { // a report holds only the first violations, and this check runs last
+		v.failedChecks = appendNew(v.failedChecks, []string{r.Judgement.Check})
+	}
 	if r.Verdict == check.Violated && f.shrinkCommand != "" {
 		v.next = append(v.next, suggestion{shrinkPurpose, f.shrinkCommand})
 	}
@@ -99,9 +108,7 @@ func runVerdict(r cluster.Report, f replayFlags) verdict {
 
 func (v *verdict) addViolations(list []check.Violation) {
 	for _, violation := range list {
-		if !slices.Contains(v.failedChecks, violation.Check) {
-			v.failedChecks = append(v.failedChecks, violation.Check)
-		}
+		v.failedChecks = appendNew(v.failedChecks, []string{violation.Check})
 	}
 }
 
@@ -114,7 +121,9 @@ func (v verdict) print(out io.Writer) {
 	}
 	fmt.Fprintln(out)
 	paragraph("Injected", describeFaults(v.faults))
-	paragraph("Checked", v.checked())
+	if v.worst == check.Pass { // any other run may have failed these checks, or ended before them
+		paragraph("Checked", v.checked())
+	}
 	if len(v.unchecked) > 0 {
 		paragraph("Unchecked", "That "+strings.Join(v.unchecked, ". That ")+".")
 		paragraph("", "This command has no Redis front end. To check that too, run in the source tree:")
@@ -131,13 +140,14 @@ func (v verdict) print(out io.Writer) {
 	}
 }
 
+// checked lists the main properties that have held in runs that passed.
 func (v verdict) checked() string {
-	consistency := "are linearizable"
+	consistency := "linearizable"
 	if v.hasSessions {
 		consistency += " (in sessions, sequentially consistent)"
 	}
-	return fmt.Sprintf("That the %d answers to clients %s, that Raft keeps its rules, and that after the faults every partition "+
-		"accepts writes and its replicas agree.", v.answered, consistency)
+	return fmt.Sprintf("That the history of %s to clients is %s, that Raft keeps its rules, and that after the faults every partition "+
+		"accepts writes and its replicas agree.", campaign.FormatCount(v.answered, "answer"), consistency)
 }
 
 func (v verdict) result() string {
@@ -147,7 +157,8 @@ func (v verdict) result() string {
 	}
 	switch {
 	case v.worst == check.Violated:
-		return fmt.Sprintf("FAILED: %s did not pass. The failed checks, which docs/checks.md explains: %s.", runs, strings.Join(v.failedChecks, ", "))
+		return fmt.Sprintf("FAILED: %s did not pass, with %s: %s. See docs/checks.md. A check that is not listed may not have run.",
+			runs, campaign.FormatCount(len(v.failedChecks), "failed check"), strings.Join(v.failedChecks, ", "))
 	case v.worst == check.Vacuous:
 		return fmt.Sprintf("VACUOUS: no check failed, but %s did too little to prove anything. Give the scenario more time or more operations.", runs)
 	case v.worst == check.Inconclusive && v.failing == 0:
@@ -156,56 +167,7 @@ func (v verdict) result() string {
 		return fmt.Sprintf("INCONCLUSIVE: no check failed, but %s could not be checked in time. Give the scenario more keys or fewer clients.", runs)
 	case v.failed+v.unknown > 0:
 		return fmt.Sprintf("PASSED: no acknowledged write was lost, and no answer was wrong. As faults and limits allow, %s got an error "+
-			"instead of an answer.", counted(v.failed+v.unknown, "operation"))
+			"instead of an answer.", campaign.FormatCount(v.failed+v.unknown, "operation"))
 	}
 	return "PASSED: no acknowledged write was lost, and no answer was wrong."
-}
-
-// faultNouns names the faults that are easiest to picture, in the order in which a verdict mentions them.
-var faultNouns = []struct{ kind, one, several string }{
-	{"crash", "crash", "crashes"},
-	{"stop", "graceful restart", "graceful restarts"},
-	{"pause", "frozen process", "frozen processes"},
-	{"isolate", "isolation of a node", "isolations of a node"},
-	{"split", "network partition", "network partitions"},
-	{"cut-link", "cut link", "cut links"},
-	{"absence", "long outage of a node", "long outages of a node"},
-	{"loss", "lost message", "lost messages"},
-	{"duplicate", "duplicated message", "duplicated messages"},
-	{"reorder", "reordered message", "reordered messages"},
-	{"torn record", "torn disk write", "torn disk writes"},
-	{"lost record", "disk write dropped before its sync", "disk writes dropped before their sync"},
-}
-
-func describeFaults(counts map[string]int) string {
-	const mostOthers = 4
-	others := maps.Clone(counts)
-	maps.DeleteFunc(others, func(_ string, n int) bool { return n == 0 })
-	var parts []string
-	for _, noun := range faultNouns {
-		if n := others[noun.kind]; n == 1 {
-			parts = append(parts, "1 "+noun.one)
-		} else if n > 1 {
-			parts = append(parts, fmt.Sprint(n, " ", noun.several))
-		}
-		delete(others, noun.kind)
-	}
-	if len(others) > mostOthers {
-		parts = append(parts, fmt.Sprintf("faults of %d other kinds", len(others)))
-	} else {
-		for _, kind := range slices.Sorted(maps.Keys(others)) {
-			parts = append(parts, fmt.Sprintf("%s of the kind %q", counted(others[kind], "fault"), kind))
-		}
-	}
-	if last := len(parts) - 1; last > 0 {
-		return strings.Join(parts[:last], ", ") + " and " + parts[last] + "."
-	}
-	return cmp.Or(strings.Join(parts, ""), "No faults") + "."
-}
-
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
 }
