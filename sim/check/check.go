@@ -37,6 +37,12 @@ type About struct {
 	Node  Node
 	Index raft.Index // the index of an entry in the group's log
 	Key   string     // the [Domain] of a call in a session
+
+	// Asked and Called identify a call that got a wrong answer, as in [UnexplainedAnswer].
+	Asked  string
+	Called time.Duration
+	// Missed is the stamp of an entry that a stale read should have seen.
+	Missed raft.Stamp
 }
 
 // String prints v in one line.
@@ -45,7 +51,8 @@ func (v Violation) String() string {
 }
 
 // Signature identifies violations that probably have the same cause in different runs. It consists of the check's name
-// and the text without the details that vary between runs.
+// and the text without the details that vary between runs. The first line of a text therefore needs a wording that is
+// correct for every count: a choice between singular and plural would change the signature while a run is shrunk.
 func (v Violation) Signature() string {
 	line, _, _ := strings.Cut(v.Text, "\n")
 	return v.Check + ": " + particulars.ReplaceAllString(line, "#")

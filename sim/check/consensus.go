@@ -390,14 +390,17 @@ func (c *Consensus) ReadAnswered(id Group, q ReadID) {
 		return
 	}
 	if newest := g.committed[due-1].term; newest > m.ledTerm {
-		c.violate(LeaseDisjointness, g,
+		c.violateAbout(LeaseDisjointness, g.missed(due),
 			"node %d, the leader of term %d, served a stale read at index %d: before the read began, index %d had been committed in term %d",
 			q.Node, m.ledTerm, m.applied, due, newest)
 		return
 	}
-	c.violate(FreshReads, g, "node %d served a stale read at index %d: before the read began, index %d had been committed",
+	c.violateAbout(FreshReads, g.missed(due), "node %d served a stale read at index %d: before the read began, index %d had been committed",
 		q.Node, m.applied, due)
 }
+
+// missed returns the subject of a violation in which a read has missed the committed entry at an index.
+func (g *group) missed(i raft.Index) About { return About{Group: g.id, Missed: g.committed[i-1].stamp} }
 
 // Groups returns all groups, sorted.
 func (c *Consensus) Groups() []Group {

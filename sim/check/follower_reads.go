@@ -11,7 +11,7 @@ import (
 func (c *Consensus) FollowerReadAnswered(id Group, q ReadID, at raft.Index) {
 	g := c.groups[id]
 	if due := g.reads[q]; at < due {
-		c.violate(FreshReads, g, "follower %d served a stale read at index %d: before the read began, index %d had been committed",
+		c.violateAbout(FreshReads, g.missed(due), "follower %d served a stale read at index %d: before the read began, index %d had been committed",
 			q.Node, at, due)
 	}
 }
@@ -30,7 +30,7 @@ func (c *Consensus) QuestionAnswered(id Group, m *raft.Message) {
 	g := c.groups[id]
 	switch due := g.reads[QuestionOf(m)]; {
 	case m.Commit < due:
-		c.violate(FreshReads, g, "node %d let follower %d read at index %d, but index %d had been committed before the question",
+		c.violateAbout(FreshReads, g.missed(due), "node %d let follower %d read at index %d, but index %d had been committed before the question",
 			m.From, m.To, m.Commit, due)
 	case m.Commit == 0 || (int(m.Commit) <= len(g.committed) && g.committed[m.Commit-1].term != m.Term):
 		c.violate(FreshReads, g, "node %d let follower %d read at index %d before it had committed an entry of its term %d",

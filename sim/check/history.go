@@ -268,6 +268,10 @@ func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 type UnexplainedAnswer struct {
 	Asked  string // the call's operations
 	Called time.Duration
+	// Missed and MissedCalled identify the write that made the reply wrong, if an earlier state explains the reply.
+	Missed       string
+	MissedCalled time.Duration
+
 	told   string   // the call's results
 	before []string // the last calls of the longest partial linearization
 	state  string   // the state of the keys after those calls
@@ -291,6 +295,12 @@ func (j HistoryResult) Unexplained() (UnexplainedAnswer, bool) {
 	u := UnexplainedAnswer{Asked: join(first.ops), Called: time.Duration(first.called), told: join(first.results)}
 	state := model.Init()
 	for i, o := range order {
+		if fits, _ := model.Step(state, first, first); fits {
+			u.Missed, u.MissedCalled = "", 0
+			if c := o.Input.(*call); c.writes() {
+				u.Missed, u.MissedCalled = join(c.ops), time.Duration(c.called)
+			}
+		}
 		_, state = model.Step(state, o.Input, o.Output)
 		if i >= len(order)-maxBefore {
 			u.before = append(u.before, describe(o.Output.(*call)))

@@ -233,6 +233,20 @@ func TestUnexplained(t *testing.T) {
 	}
 }
 
+func TestUnexplainedNamesMissedWrite(t *testing.T) {
+	for value, missed := range map[string]string{"a": `put "k" "b"`, "b": `put "k" "c"`, "never": ""} {
+		u, _ := tell([]line{
+			{0, 1, 2, put("a"), done, false},
+			{0, 3, 4, put("b"), done, false},
+			{0, 5, 6, put("c"), done, false},
+			{1, 7, 8, get, saw(value), false},
+		}).Check(time.Minute).Unexplained()
+		if u.Missed != missed {
+			t.Errorf("a read of %q missed %q, want %q", value, u.Missed, missed)
+		}
+	}
+}
+
 func TestPipelineKeepsOrder(t *testing.T) {
 	for want, result := range map[check.Verdict]store.Result{check.Pass: saw("a"), check.Violated: absent} {
 		var h check.History

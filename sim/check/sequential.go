@@ -271,7 +271,7 @@ func (c *SessionCall) Wrote(stamp raft.Stamp, results []store.Result) {
 	}
 	c.place(stamp)
 	if early {
-		c.violate(SequentialConsistency, "made a write that is ordered before an earlier call of its session", "%v\nthe earlier call is %v", c, c.after)
+		c.violate(SequentialConsistency, 0, "made a write that is ordered before an earlier call of its session", "%v\nthe earlier call is %v", c, c.after)
 	}
 }
 
@@ -401,18 +401,33 @@ func (c *SessionCall) refuse() {
 		return state
 	}
 	if c.search(0, c.explainedBy) == noChange {
-		c.violate(SequentialConsistency, "read a state that is older than its position, or that never existed",
+		c.violate(SequentialConsistency, c.missedUpTo(c.floor), "read a state that is older than its position, or that never existed",
 			"%v\nat the session's position, %d, the state was %v; the newest state is %v\nthe session reached that position by %v",
 			c, c.floor, stateAt(c.floor), stateAt(noChange), c.after)
 		return
 	}
 	for _, d := range c.demands {
 		if c.search(d.stamp, c.explainedBy) == noChange {
-			c.violate(d.check, "read a state that is older than "+d.reason, "%v\nthe oldest state allowed is %v", c, stateAt(d.stamp))
+			c.violate(d.check, c.missedUpTo(d.stamp), "read a state that is older than "+d.reason,
+				"%v\nthe oldest state allowed is %v", c, stateAt(d.stamp))
 			return
 		}
 	}
-	c.violate(ExpiryOnTime, "read a key after it had expired by every clock, or got a wrong TTL", "%v", c)
+	c.violate(ExpiryOnTime, 0, "read a key after it had expired by every clock, or got a wrong TTL", "%v", c)
+}
+
+// missedUpTo returns the stamp of the last change up to limit that has ended a state which explains the read, or zero.
+func (c *SessionCall) missedUpTo(limit raft.Stamp) (missed raft.Stamp) {
+	for at := raft.Stamp(0); ; {
+		state, next := c.session.check.keys.stateAt(c.keys, at)
+		if next > limit || next == noChange {
+			return missed
+		}
+		if c.explainedBy(state) {
+			missed = next
+		}
+		at = next
+	}
 }
 
 // survives checks that a read's result is still correct after an entry that is ordered before the read.
@@ -421,7 +436,7 @@ func (c *SessionCall) survives(e raft.Entry) bool {
 	if c.explainedBy(state) {
 		return true
 	}
-	c.violate(SequentialConsistency, "missed a write that is ordered before its read",
+	c.violate(SequentialConsistency, c.missedUpTo(c.position), "missed a write that is ordered before its read",
 		"%v\nthen index %d was committed with timestamp %d, and left the state %v\nthe session reached its position by %v", c, e.Index, e.Stamp, state, c.after)
 	return false
 }
@@ -445,10 +460,11 @@ func (c *SessionCall) String() string {
 	return text
 }
 
-func (c *SessionCall) violate(check, what, format string, args ...any) {
+func (c *SessionCall) violate(check string, missed raft.Stamp, what, format string, args ...any) {
 	q := c.session.check
+	about := About{Group: c.groups[0], Key: domainOfOp(&c.ops[0]), Asked: join(c.ops), Called: c.asked, Missed: missed}
 	q.report(Violation{
-		Check: check, At: q.now(), About: About{Group: c.groups[0], Key: domainOfOp(&c.ops[0])},
+		Check: check, At: q.now(), About: about,
 		Text: fmt.Sprintf("%v: %s %s\n%s", c.groups[0], c.session.name, what, fmt.Sprintf(format, args...)),
 	})
 }

@@ -71,6 +71,25 @@ func readSet(in *check.Session, key, members string) {
 	begin(in, "SMEMBERS "+key).Read(told(members), 0)
 }
 
+func TestStaleSessionReadNamesMissedWrite(t *testing.T) {
+	for members, missed := range map[string]raft.Stamp{"": 10, "a": 20, "never": 0} {
+		s := newSequentialTest()
+		in := s.session()
+		s.commit(10, "SADD x a")
+		s.commit(20, "SADD x b")
+		s.write(in, 30, "SADD y c")
+		s.commit(40, "SADD x d")
+		s.now = 50
+		readSet(in, "x", members)
+		if len(s.found) != 1 {
+			t.Fatalf("a read of %q has the violations %v", members, s.found)
+		}
+		if about := s.found[0].About; about.Missed != missed || about.Called != 50 || about.Asked != commandOps("SMEMBERS x")[0].String() {
+			t.Errorf("a read of %q is about %+v, but it missed the write at %d", members, about, missed)
+		}
+	}
+}
+
 func TestSequentialChecksCanFail(t *testing.T) {
 	// Each case breaks the rule if wrong is true, and otherwise comes as close as the rule allows.
 	either := func(wrong bool, ifWrong, ifRight string) string {

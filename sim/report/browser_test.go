@@ -18,6 +18,8 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/library"
+	"github.com/understudy-kv/understudy/sim/report"
 )
 
 //go:embed testdata/visit.js
@@ -60,15 +62,40 @@ func TestPageInBrowser(t *testing.T) {
 			vote = *e
 		}
 	})
-	text = bytes.Replace(text, []byte("<head>"), []byte("<head>"+complaints), 1)
-	text = append(text, "<script>(() => {"+visit+"})()</script>"...)
-	for _, w := range outcome(t, open(t, browser, text)) {
-		t.Error(w)
+	visitPage(t, browser, text, "1500,900")
+}
+
+func TestStaleReadInBrowser(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a browser")
+	}
+	browser := findBrowser(t)
+	p, _, err := library.Load("../../docs/examples/stale-read.yaml", 0, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	recorder := report.NewRecorder()
+	var page bytes.Buffer
+	if err := report.Write(&page, recorder, cluster.Run(p, recorder.Observe), ""); err != nil {
+		t.Fatal(err)
+	}
+	for _, size := range []string{"1500,900", "600,700"} {
+		visitPage(t, browser, page.Bytes(), size)
+	}
+}
+
+// visitPage runs the test script on a page, in a window of the given size.
+func visitPage(t *testing.T, browser string, page []byte, size string) {
+	t.Helper()
+	page = bytes.Replace(page, []byte("<head>"), []byte("<head>"+complaints), 1)
+	page = append(page, "<script>(() => {"+visit+"})()</script>"...)
+	for _, w := range outcome(t, open(t, browser, page, size)) {
+		t.Errorf("window of %s: %s", size, w)
 	}
 }
 
 // open loads a page in a browser until its time budget is used up, and returns the resulting DOM.
-func open(t *testing.T, browser string, page []byte) string {
+func open(t *testing.T, browser string, page []byte, size string) string {
 	t.Helper()
 	dir := t.TempDir()
 	path := filepath.Join(dir, "page.html")
@@ -78,7 +105,7 @@ func open(t *testing.T, browser string, page []byte) string {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	args := []string{"--headless", "--disable-gpu", "--dump-dom", "--user-data-dir=" + filepath.Join(dir, "profile"),
-		"--window-size=1500,900", "--virtual-time-budget=20000",
+		"--window-size=" + size, "--virtual-time-budget=20000",
 		"--disable-quic", "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
 		"--host-resolver-rules=MAP * ~NOTFOUND"} // the page needs no network
 	if os.Geteuid() == 0 {

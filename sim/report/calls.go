@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 )
 
@@ -44,8 +45,15 @@ type call struct {
 	text    int    // an index into calls.texts
 	answer  int    // an index into calls.texts
 
+	writes    bool
+	inSession bool
+	stamp     raft.Stamp // if it was answered, the stamp of its entry, or of the state that it has read
+
 	flying *router.Call // set while the call is open; nil for the operations of an external program
 }
+
+// callDelay is the time that a call may take to reach its client's actor.
+const callDelay = time.Millisecond
 
 // calls tracks the operations of clients. The end of an operation produces no event, so the open calls are examined at
 // the next event of their node. A call that has ended by then ended in the previous turn.
@@ -80,7 +88,10 @@ func (c *calls) observe(e *sim.Event, row int) {
 	case sim.Received:
 		c.last[e.Node] = acted{e.At, row}
 		for _, one := range submitted(e.Message) {
-			next := call{node: e.Node, begun: e.At, asked: row, said: describeCall(one), checked: one.String(), flying: one}
+			next := call{
+				node: e.Node, begun: e.At, asked: row, said: describeCall(one), checked: (&router.Call{Ops: one.Ops}).String(),
+				writes: slices.ContainsFunc(one.Ops, store.Op.IsWrite), inSession: one.Session != nil && !one.Linearizable, flying: one,
+			}
 			if len(one.Ops) > 0 { // a call without operations will fail
 				next.key = slices.Clone(one.Ops[0].Key)
 				for key := range one.Ops[0].Keys() {
@@ -144,7 +155,7 @@ func (c *calls) end(one *call, when acted) {
 	var failure *router.Error
 	switch err := one.flying.Err; {
 	case err == nil:
-		one.outcome = Answered
+		one.outcome, one.stamp = Answered, raft.Stamp(one.flying.Stamp)
 		one.answer = c.texts.add(describeResults(one.flying.Results, true))
 		one.results = describeResults(one.flying.Results, false)
 	case errors.As(err, &failure) && failure.Code == router.Unknown:
@@ -155,11 +166,11 @@ func (c *calls) end(one *call, when acted) {
 	one.flying = nil
 }
 
-// find returns the index of the call with the given operation that began at about the given time, or -1.
+// find returns the index of the call with the given operation that began at about the given time, or noCall.
 func (c *calls) find(op string, asked time.Duration) (found int) {
-	found = -1
+	found = noCall
 	for i, one := range c.list {
-		if one.checked == op && (found < 0 || (one.begun-asked).Abs() < (c.list[found].begun-asked).Abs()) {
+		if op != "" && one.checked == op && (found == noCall || (one.begun-asked).Abs() < (c.list[found].begun-asked).Abs()) {
 			found = i
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -96,7 +97,7 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 }
 
 func tellResize(s plan.Strike) string {
-	text := "an operator asked for " + countOf(s.Partitions, "partition")
+	text := "an operator asked for " + plural.Count(s.Partitions, "partition")
 	if s.Reverts {
 		text += during(s)
 	}
@@ -183,11 +184,11 @@ func Faults(p plan.Plan) (lines []string) {
 func tellCrash(s plan.Strike) string {
 	switch {
 	case s.AfterAppend:
-		return fmt.Sprintf("%s was set to crash %d side effects after its next log append", nodeName(s), s.After)
+		return fmt.Sprintf("%s was set to crash %s after its next log append", nodeName(s), plural.Count(s.After, "side effect"))
 	case s.After == 0:
 		return ""
 	}
-	return fmt.Sprintf("%s was set to crash after %d more side effects", nodeName(s), s.After)
+	return fmt.Sprintf("%s was set to crash after %s", nodeName(s), plural.Count(s.After, "more side effect"))
 }
 
 func tellIsolation(s plan.Strike) string {

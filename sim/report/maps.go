@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -42,7 +43,7 @@ func tellMap(c cluster.MapChange) (news []string) {
 		say("the replication factor is %d", after.Replicas)
 	}
 	if added := len(after.Owners) - len(before.Owners); added > 0 {
-		say("the cluster has %s", countOf(added, "new group"))
+		say("the cluster has %s", plural.Count(added, "new group"))
 	}
 	if after.Rules != before.Rules {
 		say("the prefix rules are %v", after.Rules)
@@ -55,12 +56,12 @@ func tellMap(c cluster.MapChange) (news []string) {
 	case after.ChangingRules():
 		say("keys are moving for the rules %v", z.Rules)
 	default:
-		say("keys are moving to %s", countOf(z.Partitions, "partition"))
+		say("keys are moving to %s", plural.Count(z.Partitions, "partition"))
 	}
 	if after.Layout != before.Layout && before.ChangingRules() {
 		say("the keys have moved")
 	} else if after.Layout != before.Layout {
-		say("the cluster has %s", countOf(after.Partitions(), "partition"))
+		say("the cluster has %s", plural.Count(after.Partitions(), "partition"))
 	}
 	for p := range after.Groups() {
 		old, moved := before.Move(p)

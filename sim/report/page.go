@@ -18,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 )
 
 //go:embed page
@@ -26,7 +27,7 @@ var files embed.FS
 // scripts lists the page's JavaScript files, in the order in which they are concatenated. Each file may use the files
 // before it.
 var scripts = []string{
-	"data", "model", "past", "words", "filter", "view", "palette", "layout", "strip", "lines", "pick", "draw", "glass",
+	"data", "model", "past", "words", "filter", "view", "palette", "layout", "strip", "lines", "pick", "callouts", "draw", "glass",
 	"overview", "panel", "link", "keys", "pointer", "controls", "app",
 }
 
@@ -53,11 +54,11 @@ type head struct {
 
 // A violation is a violation from the report, in the form that the page uses.
 type violation struct {
-	At    time.Duration `json:"at"`
-	Check string        `json:"check"`
-	Text  string        `json:"text"`
-	Row   int           `json:"row,omitempty"`  // the row in which it was detected, if any
-	Call  *int          `json:"call,omitempty"` // the operation that it concerns, if any
+	At       time.Duration `json:"at"`
+	Check    string        `json:"check"`
+	Text     string        `json:"text"`
+	Row      int           `json:"row,omitempty"` // the row in which it was detected, if any
+	Callouts []callout     `json:"callouts,omitempty"`
 }
 
 // A lane is the page's timeline for one node.
@@ -174,7 +175,7 @@ func (r *Recorder) head(report cluster.Report) head {
 	}
 	if r.omitted > 0 {
 		h.Facts = slices.Insert(h.Facts, 1, fmt.Sprintf("left out: %s between nodes, because the cluster has more than %d nodes; --trace prints them",
-			countOf(r.omitted, "heartbeat"), maxServersWithHeartbeats))
+			plural.Count(r.omitted, "heartbeat"), maxServersWithHeartbeats))
 	}
 	for _, v := range report.Violations {
 		h.Violations = append(h.Violations, r.violation(v, report.Judgement))
@@ -192,20 +193,16 @@ func (r *Recorder) head(report cluster.Report) head {
 	return h
 }
 
-// violation converts a violation for the page. A violation of linearizability is attached to the operation that fits
-// into no linearization.
+// violation converts a violation for the page.
 func (r *Recorder) violation(v check.Violation, j check.HistoryResult) violation {
 	told := violation{At: v.At, Check: v.Check, Text: v.Text, Row: r.seen(v)}
-	if v.Check != j.Check {
+	told.Callouts = r.callouts(v.About, v.At, told.Row)
+	if v.Check != j.Check || v.About.Asked != "" {
 		return told
 	}
-	m, found := j.Unexplained()
-	if !found {
-		return told
-	}
-	told.Text += "\n" + m.String()
-	if i := r.calls.find(m.Asked, m.Called); i >= 0 {
-		told.Call = &i
+	if u, found := j.Unexplained(); found {
+		told.Text += "\n" + u.String()
+		told.Callouts = r.unexplainedCallouts(u)
 	}
 	return told
 }
@@ -213,11 +210,11 @@ func (r *Recorder) violation(v check.Violation, j check.HistoryResult) violation
 // facts summarizes a run in a few lines.
 func facts(r cluster.Report) []string {
 	list := []string{
-		fmt.Sprintf("%s, %s with %s, %s", countOf(r.Plan.Cluster.Nodes, "node"), countOf(r.Plan.Cluster.Partitions, "partition"),
-			countOf(r.Plan.Cluster.Replication, "replica"), countOf(r.Plan.Work.Clients, "client")),
+		fmt.Sprintf("%s, %s with %s, %s", plural.Count(r.Plan.Cluster.Nodes, "node"), plural.Count(r.Plan.Cluster.Partitions, "partition"),
+			plural.Count(r.Plan.Cluster.Replication, "replica"), plural.Count(r.Plan.Work.Clients, "client")),
 		fmt.Sprintf("%v simulated", r.Simulated.Round(time.Millisecond)),
-		fmt.Sprintf("%s answered, %d refused, %d with an unknown outcome", countOf(r.Answered, "operation"), r.Failed, r.Unknown),
-		fmt.Sprintf("%d entries committed in %s", r.Decided, countOf(r.Terms, "term")),
+		fmt.Sprintf("%s answered, %d refused, %d with an unknown outcome", plural.Count(r.Answered, "operation"), r.Failed, r.Unknown),
+		fmt.Sprintf("%s committed in %s", plural.Count(r.Decided, "entry"), plural.Count(r.Terms, "term")),
 	}
 	if r.Plan.Elastic.Enabled() {
 		list = slices.Insert(list, 1, tellElastic(r.Plan.Elastic))

@@ -48,7 +48,10 @@ type head struct {
 	Lanes                                  []struct{ Name string }
 	Violations                             []struct {
 		Check, Text string
-		Call        *int
+		Callouts    []struct {
+			Label string
+			Call  int
+		}
 	}
 	Bands   []band
 	Columns []struct {
@@ -245,7 +248,7 @@ func noOrder(r *cluster.Report) {
 func TestUnexplainedOperationOnPage(t *testing.T) {
 	text, _ := page(t, "calm", 1, time.Second, noOrder)
 	h := headOf(t, text)
-	if v := h.Violations[0]; v.Call == nil || *v.Call >= h.count("call begun") || !strings.Contains(v.Text, "cannot include put \"probe-0\"") {
+	if v := h.Violations[0]; len(v.Callouts) != 1 || v.Callouts[0].Call >= h.count("call begun") || !strings.Contains(v.Text, "cannot include put \"probe-0\"") {
 		t.Errorf("the page tells of %+v", v)
 	}
 }

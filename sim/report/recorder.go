@@ -178,7 +178,7 @@ func (r *Recorder) shown(e *sim.Event) {
 		who := actors.Ref{Node: e.Node, Name: message.PeerName(seen.Group)}
 		row := r.add(e, apply, who, r.mail.turn[who], seen.Entry.String())
 		r.rows.about(row, seen.Group, "apply")
-		r.rows.list[row].applied = uint64(seen.Entry.Index)
+		r.rows.list[row].applied, r.rows.list[row].stamp = uint64(seen.Entry.Index), seen.Entry.Stamp
 	}
 }
 
@@ -259,6 +259,7 @@ type row struct {
 	cause   int          // the row that caused this row: the send of a message, or the sender's turn
 	text    int          // an index into rows.texts
 	applied uint64       // the entry's index, in an apply row
+	stamp   raft.Stamp   // the entry's stamp, in an apply row
 }
 
 // rows holds all recorded rows.

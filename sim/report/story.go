@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/internal/plural"
 )
 
 // maxLines is the maximum number of lines in a story.
@@ -257,7 +258,7 @@ func (t *Story) opened(e *sim.Event) {
 	}
 	records := len(found.Records) + found.Scanned
 	if gone, crash := t.written[name]-records, t.crashes[e.Node]; gone > 0 && crash != nil {
-		crash.text += fmt.Sprintf("; after the crash, %s was missing %s", e.Log, countOf(gone, "record"))
+		crash.text += fmt.Sprintf("; after the crash, %s was missing %s", e.Log, plural.Count(gone, "record"))
 	}
 	t.written[name] = records
 }
@@ -316,8 +317,8 @@ func partition(g raft.GroupID) string { return check.Group(g).String() }
 func (t *Story) Tell(r cluster.Report) string {
 	p := r.Plan
 	var b strings.Builder
-	fmt.Fprintf(&b, "Seed %d of %s: %s, %s with %s, %s.\n", p.Seed, p.Scenario, countOf(p.Cluster.Nodes, "node"),
-		countOf(p.Cluster.Partitions, "partition"), countOf(p.Cluster.Replication, "replica"), countOf(p.Work.Clients, "client"))
+	fmt.Fprintf(&b, "Seed %d of %s: %s, %s with %s, %s.\n", p.Seed, p.Scenario, plural.Count(p.Cluster.Nodes, "node"),
+		plural.Count(p.Cluster.Partitions, "partition"), plural.Count(p.Cluster.Replication, "replica"), plural.Count(p.Work.Clients, "client"))
 	if p.Elastic.Enabled() {
 		fmt.Fprintf(&b, "The cluster is %s.\n", tellElastic(p.Elastic))
 	}
@@ -326,7 +327,7 @@ func (t *Story) Tell(r cluster.Report) string {
 	}
 	lines, left := shorten(t.told(r))
 	if left > 0 {
-		fmt.Fprintf(&b, "Omitted: %s of lower importance.\n", countOf(left, "event"))
+		fmt.Fprintf(&b, "Omitted: %s of lower importance.\n", plural.Count(left, "event"))
 	}
 	for _, l := range lines {
 		text, more, _ := strings.Cut(l.text, "\n")
@@ -336,7 +337,7 @@ func (t *Story) Tell(r cluster.Report) string {
 		}
 	}
 	if n := len(r.Violations); n > 1 {
-		fmt.Fprintf(&b, "The run had %s after that.\n", countOf(n-1, "more violation"))
+		fmt.Fprintf(&b, "The run had %s after that.\n", plural.Count(n-1, "more violation"))
 	} else if n == 0 {
 		fmt.Fprintf(&b, "The verdict is %v.\n", r.Verdict)
 	}
@@ -385,11 +386,10 @@ func whyNoOrder(r cluster.Report) *noOrder {
 	return &noOrder{r.Judgement.Key, m, found}
 }
 
-// concerns reports whether a call may be relevant to the violation. It allows a millisecond for a call to reach its
-// client's actor.
+// concerns reports whether a call may be relevant to the violation.
 func (n *noOrder) concerns(c call) bool {
 	inDomain := check.Domain(c.key) == n.domain || check.Domain(c.lastKey) == n.domain
-	return inDomain && !(n.found && c.begun > n.misfit.Called+time.Millisecond)
+	return inDomain && !(n.found && c.begun > n.misfit.Called+callDelay)
 }
 
 // callLines returns lines for the relevant operations up to the time end. If some keys have no valid order, these are
@@ -484,12 +484,4 @@ func shorten(lines []*line) (told []*line, left int) {
 		})
 	}
 	return lines, left
-}
-
-// countOf formats a count with its noun.
-func countOf(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }

@@ -85,27 +85,28 @@ class App {
 
   status() {
     const { drawn } = this.drawing
-    const hidden = drawn.hidden ? `; ${drawn.hidden} more are hidden, zoom in to see them` : ''
-    const events = `${drawn.events} events${drawn.each ? '' : ', zoom in to see them'}`
-    byId('status').textContent =
-      `${timeText(this.view.span, this.view.span / 1000)} in view · ${drawn.lines} messages${hidden} · ${events}`
+    const hidden = drawn.hidden ? ` and ${drawn.hidden} hidden` : ''
+    const advice = drawn.hidden || !drawn.each ? '; zoom in to see more' : ''
+    byId('status').textContent = `${timeText(this.view.span, this.view.span / 1000)} in view${advice}\n` +
+      `${count(drawn.lines, 'message')}${hidden} · ${count(drawn.events, 'event')}`
   }
 
   // select sets the selection to {row}, {call, row}, {copy, row}, {band}, {violation}, {election}, or nothing.
   // If go is set, it also brings the selection into view.
   select(what, go = false) {
-    if (what.violation?.call !== undefined) what.call = what.violation.call
-    if (what.call !== undefined && !what.row) what.row = this.run.callTold[what.call] || this.run.callAsked[what.call]
-    else if (what.violation) what.row = what.violation.row
-    this.selection = what
     const { drawing, run } = this
-    drawing.selection = what
-    drawing.past = what.row ? causalPast(run, what.row) : { rows: [], set: new Set(), more: false }
+    const rowOf = ({ row, call }) => row || run.callTold[call] || run.callAsked[call]
+    const calledOut = calloutsOf(run, what.violation).map(rowOf).filter((row) => row)
+    what.row = rowOf(what) || what.violation?.row || calledOut.at(-1)
+    this.selection = drawing.selection = what
+    const past = what.row ? causalPast(run, what.row) : { rows: [], more: false }
     const chain = what.row ? triggers(run, what.row) : []
-    drawing.trigger = new Set(chain)
+    drawing.trigger = new Set([...chain, ...calledOut.flatMap((row) => triggers(run, row))])
+    const lit = new Set([...past.rows, ...drawing.trigger])
+    drawing.past = { rows: [...lit], set: lit }
     if (go) this.reveal(what)
     const some = what.row || what.call !== undefined || what.band || what.violation
-    some ? this.panel.event(what, drawing.past, chain) : this.panel.overview(what.election)
+    some ? this.panel.event(what, past, chain) : this.panel.overview(what.election)
     byId('run').hidden = !some
     byId('say').textContent = some ? this.panel.title(what) + (what.row ? ': ' + rowLine(run, what.row) : '') : ''
     this.changed()
@@ -120,31 +121,49 @@ class App {
     this.showLane()
   }
 
-  // showLane scrolls to the selection's lane, if it has one.
+  // showLane scrolls to the selection's lane, if it has one. The callouts of a violation take precedence.
   showLane() {
-    const { row, call, band, election } = this.selection
+    const { row, call, band, election, violation } = this.selection
     const { run, drawing } = this
     const lane = band ? band.lanes[0] : row ? run.lane[row] : run.callLane[call]
     const y = election ? drawing.layout.anchor(election.lane, election.group) : drawing.layout.anchor(lane, band ? 0 : run.group[row])
-    if (y !== null) drawing.show(y)
+    for (const one of [y, ...calloutsOf(run, violation).map((one) => calloutY(drawing, one))]) {
+      if (one !== null) drawing.show(one)
+    }
   }
 
-  // revealViolation shows the subject of a violation: the operation that fits into no linearization,
-  // the moment at which it was detected, or else the time since healing. If the violation concerns a
-  // hidden partition, all partitions are shown.
+  // revealViolation shows the subject of a violation: its callouts, the moment at which it was detected,
+  // or else the time since healing. If the violation concerns a hidden partition, all partitions are shown.
   revealViolation(violation, row) {
     const { view, run, filter } = this
     if (filter.group && run.group[row] && run.group[row] !== filter.group) this.setGroup(0)
     const healed = run.head.healed
-    const { call } = violation
-    if (call !== undefined) {
-      const middle = (run.callFrom[call] + run.callTo[call]) / 2
-      return view.show(middle, Math.min(view.span, Math.max((run.callTo[call] - run.callFrom[call]) * 3, this.around() * 8)))
-    }
+    if (violation.callouts) return this.revealCallouts(calloutsOf(run, violation))
     if (row) return view.show(violation.at, Math.min(view.span, this.around() * 4))
     const from = healed && healed < violation.at ? healed : violation.at - run.end / 10
     const room = (violation.at - from) * 0.1
     view.set(from - room, violation.at + room)
+  }
+
+  // revealCallouts shows all callouts at once, with room for their labels. While the lanes do not fit
+  // into the window, it hides more of what the callouts do not concern.
+  revealCallouts(list) {
+    const { view, run, filter, drawing } = this
+    const from = Math.min(...list.map((one) => one.from))
+    const to = Math.max(...list.map((one) => one.from), list.at(-1).to, from + this.around())
+    const share = Math.min(CALLOUT / view.width, 0.4)
+    const room = ((to - from) * share) / (1 - 2 * share)
+    view.set(from - room, to + room)
+    const others = sortedLanes(run).filter((l) => list.every((one) => one.lane !== l.i))
+    const hide = (client) => others.forEach((l) => l.client === client && filter.hiddenLanes.add(l.i))
+    const steps = [() => hide(true)]
+    if (list.every((one) => one.group === list[0].group)) steps.push(() => (filter.group = list[0].group))
+    if (list.some((one) => one.row)) steps.push(() => hide(false))
+    this.refilter(() => {
+      filter.group = 0
+      filter.hiddenLanes.clear()
+    })
+    for (const step of steps) if (drawing.layout.height > drawing.height) this.refilter(step)
   }
 
   // revealElection shows the votes that have elected a leader, and its first entries.
@@ -251,9 +270,9 @@ class App {
     tip.hidden = !what
     if (!what) return
     const { run } = this
-    tip.textContent = what.band ? bandLine(run, what.band)
+    tip.textContent = shorten(what.band ? bandLine(run, what.band)
       : what.violation ? firstLine(what.violation.text)
-        : what.call !== undefined ? run.callLine(what.call) : rowLine(run, what.row)
+        : what.call !== undefined ? run.callLine(what.call) : rowLine(run, what.row))
     if (what.copy !== undefined) tip.textContent += ' (' + fateLine(run, what.copy) + ')'
     const stage = byId('stage').getBoundingClientRect()
     const right = pointer.x > stage.width / 2

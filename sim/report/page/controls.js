@@ -147,6 +147,6 @@ async function showLinearization() {
   const frame = byId('porcupine-frame')
   if (frame.srcdoc) return
   const bytes = await unpack(byId('porcupine').textContent.trim())
-  frame.srcdoc = new TextDecoder().decode(bytes) + jump
+  frame.srcdoc = new TextDecoder().decode(bytes).replace(/ v\d+/g, shorten) + jump
 }
 

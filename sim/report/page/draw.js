@@ -6,7 +6,7 @@ class Drawing {
     this.c = canvas.getContext('2d')
     Object.assign(this, { run, filter, view })
     this.selection = {}
-    this.past = { rows: [], set: new Set(), more: false }
+    this.past = { rows: [], set: new Set() }
     this.trigger = new Set()
     this.matchedRows = []
     this.matchedCalls = new Set()
@@ -61,7 +61,7 @@ class Drawing {
     this.flag = null // the flag of a violation: {x0, x1, violation}
     this.drawn = {
       lines: 0, lost: 0, repeated: 0, late: 0, hidden: 0, bands: 0, strips: 0, calls: 0, past: 0,
-      violations: 0, healed: 0, lanes: this.layout.lanes.length, events: 0, each: false,
+      violations: 0, healed: 0, lanes: this.layout.lanes.length, events: 0, each: false, callouts: [],
     }
     this.dimmed = this.past.rows.length > 0
     c.fillStyle = this.p.paper
@@ -99,9 +99,9 @@ class Drawing {
     }
     if (!isCrowd(lines)) drawLines(this, lines)
     drawDots(this)
-    drawLabels(this)
     drawPastLines(this)
     drawPicked(this)
+    drawLabels(this)
     c.restore()
   }
 }
@@ -137,30 +137,32 @@ function drawAxis(d) {
   const step = tickStep(view.span, view.width / 110)
   for (let t = Math.ceil(view.from / step) * step; t < view.to; t += step) {
     const x = view.x(t)
-    if (x < view.left + 14) continue
+    const text = clockText(Math.round(t), step)
+    if (x < view.left + 14 || x + c.measureText(text).width / 2 > d.width) continue
     c.fillStyle = p.muted
-    c.fillText(clockText(Math.round(t), step), x, 12)
+    c.fillText(text, x, 11)
     c.fillStyle = p.faint
     c.fillRect(Math.round(x), AXIS - 6, 1, 5)
   }
   c.textAlign = 'left'
   c.fillStyle = p.muted
-  c.fillText('simulated time', 10, 12)
+  c.fillText('simulated time', 10, 11)
 }
 
-// drawMarks draws the marks that span all lanes: violations and the time of healing.
+// drawMarks draws the marks that span all lanes: violations, their callouts and the time of healing.
 function drawMarks(d) {
   const { c, p, run, view } = d
   c.save()
   c.beginPath()
   c.rect(view.left, 0, view.width, d.height)
   c.clip()
-  if (run.head.healed) {
+  if (run.head.healed && run.head.healed >= view.from && run.head.healed <= view.to) {
     vertical(c, d, run.head.healed, p.good, [6, 4], 1.5)
     flag(d, view.x(run.head.healed), 'healed', p.good, true)
     d.drawn.healed++
   }
   drawViolations(d)
+  drawCallouts(d)
   c.restore()
 }
 
@@ -206,19 +208,19 @@ function vertical(c, d, time, colour, dash, width) {
   c.setLineDash([])
 }
 
-// flag draws the name of a mark at the top of its line: to the right if there is room, and otherwise
-// to the left. It returns the horizontal extent of the name.
-function flag(d, x, text, colour, before = false) {
+// flag draws a name beside x: on the right, or on the left if before is set. It changes sides if there
+// is no room, and returns the horizontal extent of the name.
+function flag(d, x, text, colour, before = false, top = AXIS - 15) {
   const { c, p, view } = d
   c.font = '600 11px system-ui, sans-serif'
   c.textAlign = 'left'
   const width = c.measureText(text).width + 10
   const right = before ? x - width < view.left : x + width <= view.left + view.width
-  const left = Math.max(view.left, right ? x : x - width)
+  const left = Math.max(view.left, Math.min(right ? x : x - width, d.width - width))
   c.fillStyle = colour
-  c.fillRect(left, AXIS - 15, width, 15)
+  c.fillRect(left, top, width, 15)
   c.fillStyle = p.paper
-  c.fillText(text, left + 5, AXIS - 4)
+  c.fillText(text, left + 5, top + 11)
   return [left, left + width]
 }
 

@@ -38,24 +38,27 @@ function drawName(c, d, lane, time) {
   c.fillStyle = p.ink
   c.fillText(lane.name, 10, top + Math.min(lane.inner / 2 + 4, 13))
   if (lane.client || lane.strip < 8) return
+  const left = Math.max(64, c.measureText(lane.name).width + 14)
   const size = Math.min(10.5, lane.strip + 1)
   c.font = `${size}px system-ui, sans-serif`
   lane.groups.forEach((group, k) => {
     const s = run.stateAt(lane.index, group, time)
     c.fillStyle = s.role === Role.leader ? p.ink : p.muted
-    writeState(c, d, group, s, top + (k + 0.5) * lane.strip + size / 3)
+    writeState(c, d, group, s, left, top + (k + 0.5) * lane.strip + size / 3)
   })
 }
 
-// writeState draws the state of a replica. If space is short, it abbreviates the role to a letter and
-// omits the applied index.
-function writeState(c, d, group, { role, term, applied }, y) {
-  const { view, run } = d
-  const wide = view.left === GUTTER
+// writeState draws the state of a replica, from the x coordinate left on. If space is short, it
+// abbreviates the role to a letter, and then omits the applied index.
+function writeState(c, d, group, { role, term, applied }, left, y) {
+  const name = group === DIRECTORY ? 'dir' : `p${group - 1}`
+  const letter = role > Role.down ? roleLetters[role] + term : ''
+  const index = role > Role.down ? `#${applied ?? '?'}` : ''
+  const choices = [[`${name} ${d.run.head.names.roles[role]}`, index && `t${term} ${index}`], [`${name} ${letter}`, index], [name, letter]]
+  const right = d.view.left - 8
+  const [start, end] = choices.find((texts) => c.measureText(texts.join(' ')).width <= right - left) ?? ['', letter]
   c.textAlign = 'left'
-  c.fillText(group === DIRECTORY ? 'dir' : `p${group - 1}`, 64, y)
-  if (wide) c.fillText(run.head.names.roles[role].slice(0, 9), 82, y)
+  c.fillText(start, left, y)
   c.textAlign = 'right'
-  if (role > Role.down) c.fillText(wide ? `t${term} #${applied ?? '?'}` : roleLetters[role] + term, view.left - 8, y)
+  c.fillText(end, right, y)
 }
-

@@ -1,14 +1,22 @@
 // panel: describes the selection in words, beside the diagram.
 
-// el makes an element; children are elements or texts.
+// el makes an element; children are elements or texts. It shortens the long numbers in texts.
 function el(tag, attributes = {}, ...children) {
   const e = document.createElement(tag)
   for (const [k, v] of Object.entries(attributes)) {
     if (k.startsWith('on')) e.addEventListener(k.slice(2), v)
     else if (v !== null && v !== undefined && v !== false) e.setAttribute(k, v === true ? '' : v)
   }
-  e.append(...children)
+  e.append(...children.flatMap((child) => (typeof child === 'string' ? child.split(LONG).map((part, i) => (i % 2 ? long(part) : part)) : child)))
   return e
+}
+
+// long shows the end of a long number. Its tooltip has all digits, and so does a copy of the text.
+function long(digits) {
+  const tail = tailOf(digits)
+  const start = el('span')
+  start.textContent = digits.slice(0, -tail.length)
+  return el('abbr', { title: digits }, start, tail)
 }
 
 const PAST_SHOWN = 120
@@ -59,6 +67,7 @@ class Panel {
     const facts = this.facts(selection)
     this.box.replaceChildren(
       el('h2', { id: 'selected' }, title),
+      ...calloutsOf(run, selection.violation).map((one) => this.callout(one)),
       el('dl', {}, ...facts.flatMap(([k, v]) => [el('dt', {}, k), el('dd', {}, v)])),
       ...this.keyOf(selection),
       ...this.steps(selection),
@@ -66,6 +75,13 @@ class Panel {
       ...(selection.row ? this.before(past) : []),
     )
     this.box.scrollTop = 0
+  }
+
+  callout({ label, call, row, lane, from, to }) {
+    const { run } = this
+    const when = clockText(from, 1e6) + (row ? '' : ` to ${clockText(to, 1e6)}`)
+    return el('button', { class: 'item bad callout', onclick: () => this.choose({ call, row }) },
+      el('b', {}, label), el('i', {}, ` · ${run.head.lanes[lane].name} · ${when}`), el('br'), row ? rowLine(run, row) : run.callLine(call))
   }
 
   title({ row, call, band, violation }) {
@@ -80,13 +96,13 @@ class Panel {
   facts({ row, call, copy, band, violation }) {
     const { run } = this
     const list = []
-    if (violation) list.push(['when', clockText(violation.at, 1)], ['message', violation.text])
+    if (violation) list.push(['found at', clockText(violation.at, 1)], ['message', el('div', {}, ...violation.text.split('\n').map((line) => el('p', {}, line)))])
     if (band) return [['what', bandLine(run, band)], ['for', timeText(band.to - band.from)]]
     if (call !== undefined) list.push(...this.callFacts(call))
     if (!row) return list
     if (call === undefined && !violation) list.push(['when', clockText(run.at[row], 1)])
-    if (call === undefined) list.push([violation ? 'seen in' : 'what', rowLine(run, row)])
-    if (run.group[row]) list.push(['group', `${run.group[row]} (${groupName(run.group[row])})`])
+    if (call === undefined) list.push([violation ? 'event' : 'what', rowLine(run, row)])
+    if (run.group[row]) list.push(['group', groupName(run.group[row])])
     if (call === undefined) list.push(...this.journey(row, copy))
     return list
   }
@@ -147,11 +163,11 @@ class Panel {
 
   before(past) {
     const shown = past.rows.slice(1, PAST_SHOWN + 1)
-    const count = past.rows.length - 1
-    const note = past.more ? `the latest ${count} events` : `${count} ${count === 1 ? 'event' : 'events'}`
+    const n = past.rows.length - 1
+    const note = `The diagram highlights ${past.more ? 'the latest ' : ''}${count(n, 'event')}.`
     return [
       el('h3', {}, 'Causal history'),
-      el('p', { class: 'quiet' }, `Highlighted: ${note}. ${count > PAST_SHOWN ? `The latest ${PAST_SHOWN}:` : ''}`),
+      el('p', { class: 'quiet' }, n > PAST_SHOWN ? `${note} This list has the latest ${PAST_SHOWN}.` : note),
       el('ol', { class: 'list', id: 'past' }, ...shown.map((r) => this.item(r))),
     ]
   }

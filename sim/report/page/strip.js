@@ -155,29 +155,25 @@ function drawCalls(d, lane) {
   const top = d.layout.stripTop(lane)
   const first = after(run.callFrom, view.from - run.longestCall - 1)
   for (let i = first; i < run.calls && run.callFrom[i] < view.to; i++) {
-    if (run.callLane[i] !== lane.index || !filter.call(i)) continue
+    if (run.callLane[i] !== lane.index || run.callTo[i] < view.from || !filter.call(i)) continue
     const x0 = Math.max(view.x(run.callFrom[i]), view.left)
     const x1 = Math.min(Math.max(view.x(run.callTo[i]), x0 + 1.5), view.left + view.width)
-    if (x1 <= view.left) continue
     d.drawn.calls++
     const y = top + run.callTrack[i] * CALL
     const picked = d.selection.call === i
-    c.globalAlpha = d.dimmed && !picked && !d.past.set.has(run.callAsked[i]) ? 0.3 : 1
+    const matters = picked || d.past.set.has(run.callAsked[i]) || d.selection.violation?.callouts?.some((one) => one.call === i)
+    c.globalAlpha = d.dimmed && !matters ? 0.3 : 1
     c.fillStyle = p.outcomes[run.callOutcome[i]]
     c.fillRect(x0, y + 1, Math.max(x1 - x0 - 0.5, 1), CALL - 3)
     if (run.callOutcome[i] !== 1) {
       c.fillStyle = d.patterns.open
       c.fillRect(x0, y + 1, x1 - x0, CALL - 3)
     }
-    if (picked || d.filter.query && matchesCall(d, i)) outline(d, x0, y, x1 - x0, CALL - 1)
-    label(d, run.callTexts.get(run.callText[i]), x0, x1, y + CALL - 5, p['on-call'], '10px system-ui, sans-serif', 34)
+    if (picked || (filter.query && d.matchedCalls.has(i))) outline(d, x0, y, x1 - x0, CALL - 1)
+    label(d, shorten(run.callTexts.get(run.callText[i])), x0, x1, y + CALL - 5, p['on-call'], '10px system-ui, sans-serif', 34)
     c.globalAlpha = 1
     if (x1 - x0 > 1) d.zones.push({ x0, x1, y0: y, y1: y + CALL, call: i })
   }
-}
-
-function matchesCall(d, i) {
-  return d.matchedCalls.has(i)
 }
 
 function outline(d, x, y, width, height) {

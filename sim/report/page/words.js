@@ -49,6 +49,24 @@ function fateLine(run, i) {
   return `${which}arrived after ${took}${late}${handled}`
 }
 
+function count(n, noun) {
+  return `${n} ${noun}${n === 1 ? '' : 's'}`
+}
+
+// LONG matches the IDs and stamps in a text, but not the values of keys and counters. Its group
+// captures them for split.
+const LONG = /(?<![\d"+-]|ok )(\d{17,})/g
+
+// tailOf returns the digits that are shown of a long number. A stamp counts nanoseconds since 1970, and
+// its last 11 digits keep the order of the stamps in 100 seconds.
+function tailOf(digits) {
+  return digits.slice(/^17\d{17}$/.test(digits) ? -11 : -6)
+}
+
+function shorten(text) {
+  return text.replace(LONG, (digits) => '…' + tailOf(digits))
+}
+
 // firstLine returns the summary line of a violation. The remaining lines describe the cluster's state.
 function firstLine(text) {
   return text.split('\n', 1)[0]

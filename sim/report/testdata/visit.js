@@ -299,7 +299,7 @@ function violation(p) {
   must(app.selection.violation === p.run.head.violations[0], 'a click at the end of its flag does not select a violation')
   press('v')
   press('v')
-  const { call } = app.selection
+  const [{ call }] = app.selection.violation.callouts
   must(p.run.callLine(call).startsWith('SET "probe-0"'), 'no order is about', p.run.callLine(call))
   must(p.run.callFrom[call] > app.view.from && p.run.callTo[call] < app.view.to, 'what has no place is not in view')
   must(document.getElementById('panel').textContent.includes('it cannot include'), 'nothing tells what has no place')
@@ -368,12 +368,36 @@ async function tabs(p) {
   must(p.drawn().lines > 100, 'after all nothing is drawn')
 }
 
+// Both violations that are about the stale read of the tutorial open on the read and the write.
+function staleRead({ app, drawn }) {
+  for (const check of ['leases-are-disjoint', 'linearizability']) {
+    for (let i = 0; i < 3 && app.selection.violation.check !== check; i++) press('v')
+    const { callouts } = drawn()
+    must(callouts.map((one) => one.label).join() === 'missed write,stale read', check, 'has the labels', JSON.stringify(callouts))
+    for (const { label, x0, x1, y } of callouts) {
+      must(x0 > app.view.left && x1 < app.drawing.width && y < app.drawing.height, check, 'does not show the', label)
+    }
+    const [write, read] = [...document.querySelectorAll('.callout')].map((e) => e.textContent)
+    must(write.includes('SET "key-0" "c1.1:7"') && read.includes('GET "key-0" → ok "c3.0:3"'), check, 'is about', write, 'and', read)
+  }
+}
+
+function longNumbers() {
+  const panel = document.getElementById('panel').cloneNode(true)
+  const shortened = [...panel.querySelectorAll('abbr')]
+  must(shortened.length > 0 && shortened.every((e) => e.title.length > 16 && e.title === e.textContent), 'the full numbers are lost')
+  shortened.forEach((e) => e.firstChild.remove())
+  must(!/\d{17}/.test(panel.textContent), 'the panel shows', /.{20}\d{17,}/.exec(panel.textContent))
+}
+
 async function visit() {
   for (let i = 0; i < 400 && !window.picture; i++) await new Promise((r) => setTimeout(r, 25))
   const p = window.picture
   must(p, 'the page is never ready:', document.getElementById('status').textContent)
   if (!p) return
-  for (const step of [beginning, wholeRun, narrow, clicks, points, scrolls, moves, filters, violation, links, tabs]) {
+  const steps = p.run.head.scenario === 'stale-read' ? [staleRead, longNumbers]
+    : [beginning, wholeRun, narrow, clicks, points, scrolls, moves, filters, violation, links, tabs]
+  for (const step of steps) {
     try {
       await step(p)
     } catch (err) {
