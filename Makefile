@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check helm systemd manual everyday queues growth placement latency help build release dev test check foreground background fmt vet static unit long schemas tracing interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-client bench-etcd bench-memory chart
+.PHONY: cross-check helm systemd manual pictures everyday queues growth placement latency help build release dev test check foreground background fmt vet static unit long schemas tracing interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-client bench-etcd bench-memory chart
 
 ##@ Build and run
 
@@ -85,6 +85,17 @@ background:
 
 manual: ## regenerate the lists of flags, metrics, commands and checks in docs
 	$(GO) test ./cmd/internal/manual -count=1 -rewrite
+
+CHROMIUM ?= chromium
+
+# Chromium refuses to run as root with its sandbox. The page is a local file.
+pictures: build ## run the README's replay command, and save a screenshot of its page in docs/images; needs Chromium and pngquant
+	dir=$$(mktemp -d) && trap 'rm -rf "$$dir"' EXIT && ln -s "$(CURDIR)/bin" "$$dir" && \
+		replay=$$(grep -m 1 -o 'bin/understudy sim replay .* --html run.html' README.md) && cd "$$dir" && $$replay && \
+		$(CHROMIUM) --headless $$(test "$$(id -u)" != 0 || echo --no-sandbox) --user-data-dir=profile --disable-background-networking \
+			--log-level=3 --hide-scrollbars --window-size=1300,812 --virtual-time-budget=20000 \
+			--screenshot="$(CURDIR)/docs/images/space-time.png" "file://$$dir/run.html"
+	pngquant --force --strip --nofs --ext .png docs/images/space-time.png
 
 record: ## record golden traces and summaries anew; read the diff before committing
 	$(GO) test ./raft ./sim/campaign -rewrite
