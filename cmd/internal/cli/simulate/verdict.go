@@ -146,7 +146,7 @@ func (v verdict) checked() string {
 	if v.hasSessions {
 		consistency += " (in sessions, sequentially consistent)"
 	}
-	return fmt.Sprintf("That the history of %s to clients is %s, that Raft keeps its rules, and that after the faults every partition "+
+	return fmt.Sprintf("That the history of %s to clients is %s, that Raft keeps its rules, and that in the end every partition "+
 		"accepts writes and its replicas agree.", campaign.FormatCount(v.answered, "answer"), consistency)
 }
 
