@@ -32,7 +32,8 @@ var ErrLargePacketsLost = errors.New("large packets are lost")
 
 // A LinkWatch tests the links to the connected servers for faults that small messages on established connections do not
 // reveal. A test opens a new connection and sends full-sized packets on it. It therefore finds firewalls that block only
-// new connections, credentials or names that no longer work, and paths with a wrong MTU.
+// new connections, credentials or names that no longer work, and paths with a wrong MTU. Padded heartbeats would be simpler,
+// but a lost packet would stall the connection that Raft uses.
 type LinkWatch struct {
 	transport         *Transport
 	interval, timeout time.Duration
