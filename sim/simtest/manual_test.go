@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestVisits is the example in the README, apart from its first lines.
+// TestVisits is the example in docs/testing-your-program.md, apart from its first lines.
 func TestVisits(t *testing.T) {
 	if caught(t, "200 visits were counted as 20") {
 		return
@@ -30,18 +30,18 @@ func TestVisits(t *testing.T) {
 	})
 }
 
-func TestReadmeShowsTheTestAsItIs(t *testing.T) {
-	readme, err := os.ReadFile("../../README.md")
+func TestManualShowsTheTestAsItIs(t *testing.T) {
+	page, err := os.ReadFile("../../docs/testing-your-program.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, err := os.ReadFile("readme_test.go")
+	source, err := os.ReadFile("manual_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, test, _ := strings.Cut(string(source), "\tsimtest.Run(t, ")
 	test, _, _ = strings.Cut(test, "\n}\n")
-	if !strings.Contains(string(readme), test) {
-		t.Errorf("README.md does not show the test as it is:\n%s", test)
+	if !strings.Contains(string(page), test) {
+		t.Errorf("docs/testing-your-program.md does not show the test as it is:\n%s", test)
 	}
 }
