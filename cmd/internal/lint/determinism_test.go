@@ -20,14 +20,15 @@ import (
 // deterministic lists the packages whose every run must depend on nothing but what
 // is handed to them.
 var deterministic = []string{
-	"actors", "raft/field", "raft", "raft/journal", "raft/snapshot", "raft/peer", "kv/store", "ring", "kv/node", "kv/wire", "kv/router",
-	"raft/internal/members", "raft/internal/waitlist", "kv/directory", "kv/controller", "kv/readiness", "kv/redis", "kv/reply", "kv/notify", "kv/internal/access/acl",
-	"kv/internal/data/portable", "kv/internal/data/geo", "kv/internal/data/hyperloglog", "kv/internal/data/rdb", "raft/scale", "raft/waits",
-	"kv/internal/data/table", "kv/internal/data/mix", "kv/internal/access/category", "kv/internal/data/longstring",
-	"kv/internal/scripting/lua", "kv/pubsub", "kv/internal/feed", "kv/internal/detour", "kv/internal/placement/reach", "kv/internal/placement/related", "kv/internal/placement/rules",
-	"kv/internal/placement/balance", "kv/internal/placement/zones", "kv/internal/access/gate", "kv/internal/scripting/functions", "kv/internal/waitable",
-	"kv/internal/coordinator", "kv/internal/space", "kv/backup", "kv/archive",
-	"sim", "sim/network", "sim/disk", "sim/check", "sim/plan", "sim/shrink", "sim/cluster", "sim/campaign", "sim/report", "sim/internal/plural",
+	"actors", "ring",
+	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/scale", "raft/snapshot", "raft/waits",
+	"raft/internal/members", "raft/internal/waitlist",
+	"kv/archive", "kv/backup", "kv/collection", "kv/controller", "kv/directory", "kv/eviction", "kv/node", "kv/notify", "kv/pubsub",
+	"kv/readiness", "kv/redis", "kv/reply", "kv/router", "kv/scope", "kv/store", "kv/wire",
+	"kv/internal/access/...", "kv/internal/data/...", "kv/internal/placement/...", "kv/internal/scripting/...",
+	"kv/internal/budget", "kv/internal/coordinator", "kv/internal/detour", "kv/internal/feed", "kv/internal/level", "kv/internal/space",
+	"kv/internal/waitable",
+	"sim", "sim/campaign", "sim/check", "sim/cluster", "sim/disk", "sim/network", "sim/plan", "sim/report", "sim/shrink",
 }
 
 // shells are the files of those packages that may use goroutines, locks and
@@ -37,8 +38,11 @@ var shells = []string{"kv/router/client.go", "kv/router/network.go", "kv/router/
 	"kv/backup/write.go", "kv/backup/file.go", "kv/backup/file_linux.go", "kv/archive/directory.go", "kv/archive/follow.go",
 	"sim/campaign/runner.go", "sim/shrink/runner.go"}
 
-// locking lists the packages that may use locks, because several goroutines call them in production. All other rules apply.
-var locking = []string{"kv/internal/access/gate"}
+// permitted lists exceptions from forbiddenImports. All other rules apply to these packages.
+var permitted = map[string][]string{
+	"kv/internal/access/gate":  {"import sync", "import sync/atomic"}, // several goroutines call it in production
+	"kv/internal/data/compact": {"import unsafe"},                     // it reveals no address
+}
 
 // forbiddenImports lead to clocks, chance, scheduling or the outside.
 var forbiddenImports = []string{
@@ -58,8 +62,8 @@ func TestDeterministicPackagesHoldNoCauseOfChance(t *testing.T) {
 	}
 	for _, pkg := range load(t, patterns...) {
 		for _, cause := range causes(pkg) {
-			isPermittedLock := strings.HasPrefix(cause.what, "import sync") && slices.Contains(locking, path.Dir(cause.file()))
-			if !isPermittedLock && !slices.Contains(shells, cause.file()) {
+			isPermitted := slices.Contains(permitted[path.Dir(cause.file())], cause.what)
+			if !isPermitted && !slices.Contains(shells, cause.file()) {
 				t.Error(cause)
 			}
 		}
