@@ -172,12 +172,12 @@ func (s *Store) exceedsFirstAllowance(o *Op, result *Result) bool {
 	return s.env.OverAllowance
 }
 
-// replyRoom returns how long a reply may be that the session has to remember, given the room of all sessions.
-func (s *Store) replyRoom(room int) int {
+// allowedReply lowers the length limit of a remembered reply to what the command's allowance permits.
+func (s *Store) allowedReply(limit int) int {
 	if s.allowance.full == 0 {
-		return room
+		return limit
 	}
-	return min(room, max(2*s.allowance.full-s.sessions.bytes, MaxRememberedReply))
+	return min(limit, max(2*s.allowance.full-s.sessions.bytes, MaxRememberedReply))
 }
 
 // The memory that a store needs for each operation and each argument of a command, besides their bytes. They match a 64-bit

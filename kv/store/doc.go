@@ -8,8 +8,8 @@
 // [Session]). A snapshot is encoded while the store keeps running, and is loaded elsewhere (see [Snapshot] and [Loader]).
 // The keys and values themselves, with their indexes, are in the package kv/internal/data/table.
 //
-// To follow a write, read [Store.Apply] in store.go, then Store.runOne in operation.go, and then keyspace.set in
-// keyspace.go.
+// To follow a write, read [Store.Apply] in store.go, Store.execute in execute.go, Store.runOne in operation.go, and then
+// keyspace.set in keyspace.go.
 //
 // # Commands
 //

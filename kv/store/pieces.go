@@ -60,6 +60,44 @@ func (s *Store) restorePieces(session *session, pieces [][]byte) {
 	}
 }
 
+// An upload is the state of a [Join] during [Store.execute]. Other commands have the zero value.
+type upload struct {
+	pieces    [][]byte // nil if a piece is missing
+	undecoded bool     // the current command is still the Join
+	refusal   *Reply   // set if the joined command must not run
+}
+
+// collectUpload fetches the pieces of the current command, which is a Join. It reports false if the joined command has to
+// wait for a lock. That command cannot wait once its pieces are forgotten, so it is decoded here if any key is locked.
+func (s *Store) collectUpload(u *upload) bool {
+	c := &s.command
+	u.pieces = s.sessions.piecesOf(c.Session)
+	if u.pieces == nil || !s.locks.any() {
+		u.undecoded = true
+		return true
+	}
+	u.refusal = s.join(u.pieces)
+	mustWait := u.refusal == nil && (s.meetsLock(&c.Command) || HasScript(c.Ops)) // a script may need any key
+	return !mustWait
+}
+
+// completeUpload decodes the joined command, unless collectUpload has. If that command must not run, it returns the reply.
+func (s *Store) completeUpload(u *upload) (refusal []byte) {
+	if u.undecoded {
+		if u.pieces == nil && s.level >= MemoryLevel {
+			return s.encode(Reply{Verdict: PiecesLost})
+		}
+		u.refusal = s.join(u.pieces)
+	}
+	if u.refusal != nil {
+		return s.encode(*u.refusal)
+	}
+	if s.ceiling.bytes == 0 {
+		u.pieces = nil // only restorePieces could need them again, so their memory is freed before the command runs
+	}
+	return nil
+}
+
 // piecesOf returns the pieces that a Join acknowledges, or nil if one is missing.
 func (ss *sessions) piecesOf(c Session) (pieces [][]byte) {
 	known := ss.byKey[sessionKey{c.ID, c.Born}]

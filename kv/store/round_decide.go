@@ -64,7 +64,7 @@ func (s *Store) admitAnswers(answers []Answer) (sessions []*session, objections 
 		s.pace(stepsPerOperation)
 		sessions[i], verdicts[i] = s.sessions.admit(a.Session, s.stamp)
 	}
-	room, reportRoom := s.sessions.longRoom(s.level), 0
+	room, reportRoom := s.sessions.longestReply(s.level), 0
 	for i, a := range answers {
 		var instead []byte
 		switch session := sessions[i]; {

@@ -181,8 +181,8 @@ func longLimit(level uint64) int {
 	return 0
 }
 
-// longRoom returns the length of the longest reply that can be remembered now.
-func (ss *sessions) longRoom(level uint64) int {
+// longestReply returns the length of the longest reply that can be remembered now.
+func (ss *sessions) longestReply(level uint64) int {
 	return max(longLimit(level)-ss.bytes, MaxRememberedReply)
 }
 
