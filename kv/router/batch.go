@@ -59,7 +59,7 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	if !several || !first.batchable(first.write) {
 		return
 	}
-	b, queued := p.newBatchFor(first), first.stage
+	b, queued := p.newBatchFor(first, asBatch), first.stage
 	b.add(first)
 	for queue.first != nil && b.fits(queue.first.value) && b.scripts.hasRoomFor(queue.first.value) {
 		b.add(queue.first.value)
@@ -68,17 +68,13 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 }
 
 // newBatchFor returns a batch without members that has the settings of a call.
-func (p *partition) newBatchFor(first *Call) *batch {
+func (p *partition) newBatchFor(first *Call, role childRole) *batch {
 	a := p.actor
 	b := a.newBatch()
 	b.begin(a)
 	b.kind, b.batch = batchOfCalls, b
 	b.partition = p
-	b.write, b.readyAt = first.write, first.readyAt
-	b.layout, b.needsLeader = first.layout, first.needsLeader
-	b.Pipelined, b.Timeout = first.Pipelined, first.Timeout
-	b.Session, b.Linearizable = first.Session, first.Linearizable
-	b.SpareBytes = first.SpareBytes
+	b.inherit(first, role)
 	b.shareDeadline(first)
 	b.parted = p == a.coordinator // without parts, the coordinator would treat it as a single call
 	return b
@@ -335,8 +331,8 @@ func (a *Actor) cancelMember(c *Call, cause error) {
 	}
 	m.call, m.cancelled = &Call{Ops: b.Ops[m.from:m.to]}, true
 	m.call.begin(a)
-	m.call.home, m.call.batch = c.home, b
-	m.call.Partition, m.call.layout = c.Partition, c.layout
+	m.call.inherit(c, asPlaceholder)
+	m.call.batch = b
 	m.call.moveTo(batched)
 	a.pending++
 	c.home.pending.add(m.call)

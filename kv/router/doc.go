@@ -60,8 +60,9 @@
 //   - Actor.abandonRuns moves an unsent run from queuedWrite or awaitingWindow back to headOfStream if the coordinator is
 //     unreachable.
 //
-// The router makes calls of its own, which pass through the same stages. The type callKind lists them. A piece of an upload
-// has its serial from the start, so it goes from routing straight to awaitingWindow.
+// The router makes calls of its own, which pass through the same stages. The type callKind lists them, and Call.inherit says
+// what a derived call takes over from its parent. A piece of an upload has its serial from the start, so it goes from routing
+// straight to awaitingWindow.
 //
 // # Why a write runs at most once
 //

@@ -68,8 +68,7 @@ func (a *Actor) startRuns() {
 			}
 			a.coordinator.enqueue(first)
 		default:
-			b := a.coordinator.newBatchFor(first)
-			b.Stream = first.Stream // so that its parts share commands with other streams
+			b := a.coordinator.newBatchFor(first, asReadRun)
 			for _, c := range run {
 				b.take(c)
 			}

@@ -27,10 +27,8 @@ func (a *Actor) readKeyspace(c *Call) {
 	k.start()
 	for _, p := range a.partitions[:a.layout.Span()] {
 		part := &readPart{to: p}
-		part.Call = Call{
-			Partition: p.number, Assumes: a.layout.Number + 1, Done: k.partDone,
-			Timeout: c.Timeout, Session: c.Session, Linearizable: c.Linearizable,
-		}
+		part.Partition, part.Assumes, part.Done = p.number, a.layout.Number+1, k.partDone
+		part.inherit(c, asKeyspacePart)
 		k.parts = append(k.parts, part)
 	}
 	if k.locating {

@@ -107,11 +107,9 @@ func (a *Actor) divide(c *Call, applied []store.Result) {
 
 // newSingle returns the routed call for one operation of a series.
 func (a *Actor) newSingle(series *Call, i int) *Call {
-	c := &Call{
-		Ops: series.Ops[i : i+1], Stream: series.Stream, Pipelined: true, Ordered: true,
-		Timeout: series.Timeout, Session: series.Session, MasterEpoch: series.MasterEpoch, whole: series,
-	}
+	c := &Call{Ops: series.Ops[i : i+1], whole: series}
 	c.begin(a)
+	c.inherit(series, asSingleWrite)
 	c.write = true
 	a.routeSingle(c)
 	a.pending++

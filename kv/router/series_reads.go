@@ -91,16 +91,12 @@ func (a *Actor) divideReads(d division) {
 	c.Series, c.ReplyBytes = false, c.ReplyBytes/len(c.Ops)
 	c.Ops, c.form = c.Ops[len(d.earlier):], form{}
 	for _, single := range d.earlier {
-		single.Stream, single.Pipelined, single.Ordered = c.Stream, true, c.isOnlyOrdered()
-		single.Timeout, single.Linearizable = c.Timeout, c.Linearizable
-		single.NeedsService, single.MasterEpoch = c.NeedsService, c.MasterEpoch
-		single.SpareBytes, single.ReplyBytes = c.SpareBytes, c.ReplyBytes
 		single.begin(a)
+		single.inherit(c, asSingleRead)
 		single.shareDeadline(c)
 		single.moveTo(awaitingStream)
 		a.routeSingle(single)
 		a.addDependent(single)
-		single.abandoned = c.abandoned
 		a.pending++
 	}
 	a.routeSingle(c)

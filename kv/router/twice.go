@@ -68,9 +68,8 @@ func (p *partition) newReadPart(c *Call) (part *readPart) {
 	} else {
 		part = new(readPart)
 	}
-	part.to, part.Stream, part.Pipelined, part.Timeout = p, c.Stream, c.Pipelined, c.Timeout
-	part.Session, part.Linearizable = c.Session, c.Linearizable
-	part.SpareBytes, part.ReplyBytes = c.SpareBytes, c.ReplyBytes
+	part.to = p
+	part.inherit(c, asKeysPart)
 	return part
 }
 

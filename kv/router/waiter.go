@@ -290,13 +290,11 @@ func (w *waiter) lastProgress() time.Duration {
 
 func (w *waiter) expire(actors.Context) { w.advance() }
 
-// newPop returns a call that runs the waiter's command once. Even in a session, only the leader may answer it.
+// newPop returns a call that runs the waiter's command once.
 func (w *waiter) newPop(op store.Op, done func(*Call)) *Call {
-	s := w.call.Session
-	return &Call{
-		Ops: []store.Op{op}, Timeout: w.call.Timeout, Session: s, Linearizable: s != nil, MasterEpoch: w.call.MasterEpoch,
-		Done: done, whole: w.call,
-	}
+	pop := &Call{Ops: []store.Op{op}, Done: done, whole: w.call}
+	pop.inherit(w.call, asPop)
+	return pop
 }
 
 // startPop sends the command of a ticket. The others leave their lines meanwhile, which they would hold up.
