@@ -38,8 +38,10 @@ type Call struct {
 	// [SuitsSeries]. A series costs less than an ordered call for each operation. See Errs.
 	//
 	// A pipelined call with NeedsRoom and without a session may instead be a series of reads that satisfy [SuitsReadSeries].
-	// The caller then answers NeedsRoom with [Call.Divide].
 	Series bool
+	// NeedsDivision is called if the reads of a series cannot be answered together. The series then waits without a timeout
+	// for [Call.Divide]. The function must not block. If it is nil, NeedsRoom is called in its place, with ReplyBytes.
+	NeedsDivision func()
 	// ByPartition also orders a pipelined call with the calls of its stream and partition that have it, whatever
 	// their keys. A stream with scripts needs that, because their undeclared keys are not known.
 	ByPartition bool

@@ -23,6 +23,7 @@
 //	awaitingToken       the check of its session token    Actor.verifyTokens          routing
 //	awaitingLevel       a higher feature level            Actor.resume                routing
 //	awaitingRoom        memory for its reply: room.go     Actor.grantRoom             routing
+//	awaitingDivision    its caller: series_reads.go       Actor.divideReads           awaitingStream
 //	awaitingCounts      subscriber counts: counts.go      Actor.endQuestion           headOfStream, or see below
 //	headOfStream        the start of an ordered run       Actor.startRuns             routing
 //	queuedRead          a leader with room                partition.sendFrom          atLeader, batched, uploading
@@ -39,8 +40,8 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingCounts, awaitingRoom, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica, queuedRead or
-// queuedWrite.
+// awaitingCounts, awaitingDivision, awaitingRoom, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica,
+// queuedRead or queuedWrite.
 //
 // Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It
 // moves the first call of an ordered stream to headOfStream. Later, Actor.startRuns makes that call ready or batched.
@@ -56,7 +57,6 @@
 //   - A linearizable read that a follower does not answer moves from atReplica to resending: see follower.go.
 //   - A late reply to an earlier copy counts in any stage, as long as the call has that request.
 //   - A series moves from batched to divided if the coordinator has run only its first operations: see series.go.
-//   - A series of reads moves from awaitingRoom to awaitingStream when its caller divides it: see series_reads.go.
 //   - Actor.abandonRuns moves an unsent run from queuedWrite or awaitingWindow back to headOfStream if the coordinator is
 //     unreachable.
 //

@@ -28,7 +28,7 @@ const (
 	markWaiterMoved      = "client/waiter-moved"
 	markPremature        = "client/partition-below-level"
 
-	markAwaitsRoom            = "client/reply-awaits-room"
+	markAwaitsCaller          = "client/reply-awaits-room"
 	markReadsDivided          = "client/reads-divided"
 	markWritersExpected       = "client/writers-expected"
 	markWritesGathered        = "client/writes-gathered"
@@ -53,7 +53,7 @@ func Marks() []actors.Mark {
 		{Name: markWaiterMoved, Meaning: "a blocked client followed its keys to other partitions"},
 		{Name: markBlocked, Meaning: "a call was returned because it waited for a lock or for another partition"},
 		{Name: markPremature, Meaning: "a call was returned because its partition lacked a feature level that the map had"},
-		{Name: markAwaitsRoom, Meaning: "a call waited until its caller had memory for the reply"},
+		{Name: markAwaitsCaller, Meaning: "a call waited until its caller had memory for the reply, or had divided the call"},
 		{Name: markReadsDivided, Meaning: "a series of reads was replaced by one call for each command"},
 		{Name: markWritersExpected, Meaning: "a router made its next writes wait until the writers of a wave had returned"},
 		{Name: markWritesGathered, Meaning: "writes waited for more writes, to share a batch"},

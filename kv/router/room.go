@@ -27,7 +27,7 @@ const (
 )
 
 // Resume, sent to an [Actor] of the same process, continues a call that has reported [Call.NeedsRoom]. ReplyBytes is what
-// the caller has reserved now. If Err is not nil, the call fails without effect instead.
+// the caller has reserved now. If Err is not nil, the call fails without effect instead, also after [Call.NeedsDivision].
 type Resume struct {
 	Call       *Call
 	ReplyBytes int
@@ -43,7 +43,7 @@ func (c *Call) Resume(replyBytes int, err *Error) { c.client.queue.sendNow(Resum
 func (a *Actor) grantRoom(m Resume) {
 	c := m.Call
 	switch {
-	case c.actor != a || c.stage != awaitingRoom: // it has failed meanwhile
+	case c.actor != a || !c.awaitsCaller(): // it has failed meanwhile
 	case m.Err != nil:
 		a.finish(c, c.newError(m.Err.Code, m.Err.Err))
 	default:
@@ -55,27 +55,35 @@ func (a *Actor) grantRoom(m Resume) {
 }
 
 // awaitRoom asks the caller for the memory that a reply lacks.
-func (a *Actor) awaitRoom(c *Call) {
-	a.note(markAwaitsRoom)
-	c.moveTo(awaitingRoom)
+func (c *Call) awaitRoom() {
 	needsRoom, bytes := c.NeedsRoom, c.lackingBytes
+	c.askCaller(awaitingRoom, func() { needsRoom(bytes) })
+}
+
+// askCaller moves c to a stage in which it waits for its caller, and calls the caller's function for that stage.
+func (c *Call) askCaller(s stage, ask func()) {
+	c.actor.note(markAwaitsCaller)
+	c.moveTo(s)
 	if c.client == nil {
-		needsRoom(bytes)
+		ask()
 		return
 	}
-	c.client.wake(func() { needsRoom(bytes) })
+	c.client.wake(ask)
 }
+
+// awaitsCaller reports whether only the caller can continue c.
+func (c *Call) awaitsCaller() bool { return c.stage == awaitingRoom || c.stage == awaitingDivision }
 
 // isBehindCaller reports whether c, or an earlier call of its stream, waits for the caller. That wait has no timeout.
 func (c *Call) isBehindCaller() bool {
 	for _, at := range c.positions {
 		for p := at.prev; p != nil; p = p.prev {
-			if p.call.stage == awaitingRoom {
+			if p.call.awaitsCaller() {
 				return true
 			}
 		}
 	}
-	return c.stage == awaitingRoom
+	return c.awaitsCaller()
 }
 
 func (c *Call) limitsReply() bool { return c.SpareBytes != nil }

@@ -17,10 +17,9 @@ func (p *partition) enqueue(c *Call) {
 	case c.awaitsCounts():
 		c.moveTo(awaitingCounts)
 	case c.mustDivide():
-		c.lackingBytes = max(c.ReplyBytes, 1)
-		p.actor.awaitRoom(c)
+		c.awaitDivision()
 	case c.lackingBytes > 0:
-		p.actor.awaitRoom(c)
+		c.awaitRoom()
 	case c.isSpanningSeries() && !p.actor.suitsRound(c):
 		p.actor.divide(c, nil)
 	case p == p.actor.coordinator && c.readsKeyspace():

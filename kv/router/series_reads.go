@@ -10,7 +10,7 @@ import (
 
 // A series of reads runs like any other read of several keys, as long as all of them succeed at once with short results.
 // Otherwise its commands need their own memory, retries and outcomes. Only the caller can give them memory, so the series waits
-// in awaitingRoom, and the caller replaces it by one call for each command.
+// in awaitingDivision, and the caller replaces it by one call for each command.
 
 // SuitsReadSeries reports whether an operation may be part of a [Call.Series] of reads: it reads one valid key, and its work does
 // not depend on the size of a collection.
@@ -53,6 +53,16 @@ func (c *Call) outgrowsSeries(results []store.Result) bool {
 	return bytes > max(c.ReplyBytes, c.actor.config.Scale.Bytes(store.MaxValueBytes))
 }
 
+// awaitDivision asks the caller to divide a series of reads.
+func (c *Call) awaitDivision() {
+	ask := c.NeedsDivision
+	if ask == nil {
+		needsRoom, bytes := c.NeedsRoom, max(c.ReplyBytes, 1)
+		ask = func() { needsRoom(bytes) }
+	}
+	c.askCaller(awaitingDivision, ask)
+}
+
 // A division is the message of [Call.Divide].
 type division struct {
 	series  *Call
@@ -62,9 +72,9 @@ type division struct {
 // String gives the length of the series.
 func (d division) String() string { return fmt.Sprintf("Divide %d reads", len(d.earlier)+1) }
 
-// Divide continues a series of reads that has reported [Call.NeedsRoom], and returns at once. The caller passes a new call for
-// each operation but the last. These calls run first, in their order and with the settings of the series. The series itself
-// becomes the call of its last operation. Each call gets an equal part of ReplyBytes, and must not be submitted again.
+// Divide continues a series of reads that has reported [Call.NeedsDivision], and returns at once. The caller passes a new call
+// for each operation but the last. These calls run first, in their order and with the settings of the series. The series
+// itself becomes the call of its last operation. Each call gets an equal part of ReplyBytes, and must not be submitted again.
 func (c *Call) Divide(earlier []*Call) {
 	c.client.takeOver(earlier)
 	if !c.client.queue.sendNow(division{c, earlier}) {

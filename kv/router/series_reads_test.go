@@ -9,10 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// A readSeries is a series that reads each letter as a key, and the requests for room that it has made.
+// A readSeries is a series that reads each letter as a key, and what it has asked of its caller.
 type readSeries struct {
 	*Call
-	lacks []int
+	lacks     []int
+	divisions int
 }
 
 func getEach(letters string) *readSeries {
@@ -20,15 +21,15 @@ func getEach(letters string) *readSeries {
 	for _, key := range letters {
 		r.Ops = append(r.Ops, get(string(key)).Ops...)
 	}
-	limited(r.Call, &r.lacks)
+	limited(r.Call, &r.lacks).NeedsDivision = func() { r.divisions++ }
 	return r
 }
 
-// divide answers the request for room as a caller does, and returns a call for each command.
+// divide answers the request for a division as a caller does, and returns a call for each command.
 func (s *harness) divide(r *readSeries) (calls []*Call) {
 	s.Helper()
-	if len(r.lacks) != 1 {
-		s.Fatalf("the series has asked for room %d times", len(r.lacks))
+	if r.divisions != 1 || len(r.lacks) > 0 {
+		s.Fatalf("the series has asked for %d divisions, and for %v bytes", r.divisions, r.lacks)
 	}
 	for i := range len(r.Ops) - 1 {
 		calls = append(calls, &Call{Ops: r.Ops[i : i+1], NeedsRoom: r.NeedsRoom, Done: func(*Call) {}})
@@ -49,8 +50,8 @@ func TestReadSeriesAcrossPartitionsIsOneRead(t *testing.T) {
 		s.apply(parts[1])
 	}
 	s.expectCode(0, r.Call)
-	if len(r.Results) != 4 || len(r.lacks) > 0 {
-		t.Errorf("it has %d results, and has asked for room %d times", len(r.Results), len(r.lacks))
+	if len(r.Results) != 4 || r.divisions > 0 {
+		t.Errorf("it has %d results, and has asked for %d divisions", len(r.Results), r.divisions)
 	}
 	s.holdsNothing()
 }
@@ -136,6 +137,25 @@ func TestReadSeriesThatFailsWhileItIsDivided(t *testing.T) {
 			t.Errorf("%v has the error %v", c.Ops, c.Err)
 		}
 	}
+	s.holdsNothing()
+}
+
+func TestReadSeriesWithoutNeedsDivisionReportsNeedsRoom(t *testing.T) {
+	s, r := newNewestHarness(t, 1), getEach("ab")
+	r.NeedsDivision, r.NeedsRoom = nil, func(int) { r.divisions++ }
+	s.submit(r.Call)
+	s.tooLong(s.request(), 50_000)
+	calls := s.divide(r)
+	s.apply(s.requestFor("ab"))
+	s.expectCode(0, calls...)
+}
+
+func TestCallerMayFailAReadSeriesInsteadOfDividingIt(t *testing.T) {
+	s, r := newNewestHarness(t, 1), getEach("ab")
+	s.submit(r.Call)
+	s.tooLong(s.request(), 50_000)
+	s.deliver(self.Node, Resume{Call: r.Call, Err: &Error{Code: Unavailable, Err: errCanceled}})
+	s.expectCode(Unavailable, r.Call)
 	s.holdsNothing()
 }
 

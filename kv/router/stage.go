@@ -19,6 +19,7 @@ const (
 	awaitingToken
 	awaitingLevel
 	awaitingRoom
+	awaitingDivision
 	awaitingCounts
 	headOfStream
 

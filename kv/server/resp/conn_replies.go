@@ -177,6 +177,10 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			if w.parks = !w.queue.waitFor(r); w.parks || w.queue.broken.Load() {
 				return output{}, false
 			}
+			if !r.ready() && r.mustDivide.Swap(false) { // see abandonRoom
+				w.divideSeries(r)
+				continue
+			}
 			if w.parks = r.lackingBytes.Load() > 0 && !r.ready() && !w.makeRoom(r); w.parks {
 				return output{}, false
 			}

@@ -30,6 +30,7 @@ type request struct {
 	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see memory_replies.go
 	room         amounts      // the memory for its reply
 	commandBytes int          // the final memory that it holds for its command
+	mustDivide   atomic.Bool  // its call is a series of reads that waits for [replyWriter.divideSeries]
 	resumed      bool         // the router may refer to its call even after that is done
 
 	spec *command
@@ -211,8 +212,10 @@ func (r *request) commands() int {
 // ready reports whether the reply can be written.
 func (r *request) ready() bool { return r.pending.Load() == 0 }
 
-// needsWriter reports whether the writer can either write the reply or make room for it.
-func (r *request) needsWriter() bool { return r.ready() || r.lackingBytes.Load() > 0 }
+// needsWriter reports whether the writer can write the reply, reserve memory for it, or divide the request.
+func (r *request) needsWriter() bool {
+	return r.ready() || r.lackingBytes.Load() > 0 || r.mustDivide.Load()
+}
 
 // encodeReply writes the reply of a request that is ready.
 func (r *request) encodeReply(w *reply.Writer) {

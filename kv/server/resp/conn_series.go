@@ -24,6 +24,9 @@ type series struct {
 	// These are from the cluster map.
 	level  uint64
 	layout ring.Layout
+
+	request    *request
+	onDivision func() // calls needsDivision, and is allocated once
 }
 
 // A seriesCommand is what the reply to one command of a series needs.
@@ -32,7 +35,17 @@ type seriesCommand struct {
 	translation store.Translation
 }
 
-var seriesPool = sync.Pool{New: func() any { return new(series) }}
+var seriesPool sync.Pool
+
+// newSeries returns a series without commands.
+func newSeries() *series {
+	s, pooled := seriesPool.Get().(*series)
+	if !pooled {
+		s = new(series)
+		s.onDivision = s.needsDivision
+	}
+	return s
+}
 
 // isShortWrite reports whether a command of the table is worth trying in a series. [series.suits] decides.
 func isShortWrite(c *redis.Command) bool {
@@ -85,7 +98,7 @@ func (c *conn) openSeries(next *command) *request {
 		return nil
 	}
 	m := c.server.config.Store.Map()
-	s := seriesPool.Get().(*series)
+	s := newSeries()
 	s.level, s.layout, s.reads = m.Level, m.Placement(), next.shortRead
 	if s.reads {
 		s.replyBytes = r.call.ReplyBytes
@@ -95,7 +108,7 @@ func (c *conn) openSeries(next *command) *request {
 		return nil
 	}
 	s.commands, s.ops = append(s.commands, seriesCommand{r.spec, r.translation}), append(s.ops, r.call.Ops...)
-	r.series = s
+	r.series, s.request, r.call.NeedsDivision = s, r, s.onDivision
 	return r
 }
 
@@ -163,7 +176,7 @@ func (s *series) suits(ops []store.Op) bool {
 func (s *series) recycle() {
 	clear(s.commands)
 	clear(s.ops)
-	*s = series{commands: s.commands[:0], ops: s.ops[:0]}
+	*s = series{commands: s.commands[:0], ops: s.ops[:0], onDivision: s.onDivision}
 	seriesPool.Put(s)
 }
 
@@ -197,6 +210,14 @@ func (w *replyWriter) encodeSeries(r *request) {
 			uncounted++
 		}
 	}
+}
+
+// needsDivision implements [router.Call.NeedsDivision].
+func (s *series) needsDivision() {
+	r := s.request
+	r.conn.permits.suspend()
+	r.mustDivide.Store(true)
+	r.askWriter()
 }
 
 // divideSeries gives each read of a series a request of its own, because the router could not answer them together. The series

@@ -71,10 +71,14 @@ func (s *Server) spareReplyBytes() int {
 
 // needsRoom implements [router.Call.NeedsRoom].
 func (r *request) needsRoom(bytes int) {
-	q := &r.conn.queue
 	r.conn.permits.suspend()
 	r.lackingBytes.Store(int64(bytes))
-	if q.broken.Load() {
+	r.askWriter()
+}
+
+// askWriter wakes the writer for a request whose call waits for it, or ends that wait if the connection is broken.
+func (r *request) askWriter() {
+	if q := &r.conn.queue; q.broken.Load() {
 		r.abandonRoom()
 	} else {
 		q.requestDone(r)
@@ -84,7 +88,7 @@ func (r *request) needsRoom(bytes int) {
 // abandonRoom ends the wait of a request whose connection has ended. A write still runs, as the commands behind it do.
 func (r *request) abandonRoom() {
 	switch {
-	case r.lackingBytes.Swap(0) == 0:
+	case r.lackingBytes.Swap(0) == 0 && !r.mustDivide.Swap(false):
 	case store.Command{Ops: r.call.Ops}.IsWrite():
 		r.conn.server.config.resume(&r.call, 0, nil)
 	default:
@@ -106,12 +110,6 @@ func (w *replyWriter) abandonRooms() {
 // makeRoom takes the third step for the first unanswered request. It reports false if the writer should park, and call it
 // again when it is woken.
 func (w *replyWriter) makeRoom(r *request) (awake bool) {
-	if r.series != nil && r.series.reads && len(r.series.ops) > 1 {
-		if r.lackingBytes.Swap(0) > 0 { // see abandonRoom
-			w.divideSeries(r)
-		}
-		return true
-	}
 	var failure *router.Error
 	if w.claim == nil {
 		w.account.releaseAll(&r.room)

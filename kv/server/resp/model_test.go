@@ -83,7 +83,11 @@ func (m *modelStore) run(c *router.Call) {
 		m.mu.Lock()
 		m.resumed[c] = resumed
 		m.mu.Unlock()
-		c.NeedsRoom(max(bytes, c.ReplyBytes))
+		if c.Series && !c.Ops[0].IsWrite() {
+			c.NeedsDivision()
+		} else {
+			c.NeedsRoom(max(bytes, c.ReplyBytes))
+		}
 		if earlier := <-resumed; earlier != nil {
 			m.runDivided(c, earlier)
 			return
