@@ -1,6 +1,7 @@
 package router
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -66,4 +67,20 @@ func TestCallsOfDifferentMastersShareNoCommand(t *testing.T) {
 	if sent := s.requests(); len(sent) != 2 || sent[0].MasterEpoch != 5 {
 		t.Errorf("the requests are %+v", sent)
 	}
+}
+
+// The second partition may not have logged the new master epoch yet, and would run the last write without the first.
+func TestFencedSeriesSendsNoLaterWrite(t *testing.T) {
+	s := newNewestHarness(t, 2)
+	c := s.submit(underMaster(5, 1, putEach("aab")))[0]
+	q := s.requestFor("aa")
+	s.verdict(q, q.Seen+1, store.Reply{Verdict: store.Fenced})
+	s.quiet()
+	s.expectCode(0, c)
+	for i, err := range c.Errs {
+		if !errors.Is(err, ErrFenced) {
+			t.Errorf("operation %d has the error %v", i, err)
+		}
+	}
+	s.holdsNothing()
 }

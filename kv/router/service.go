@@ -142,14 +142,20 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 	}
 }
 
-// cancelDependents fails the chosen calls among those that depend on the service. The newest call fails first, because the end
-// of an earlier call would release the later calls of its stream.
+// cancelDependents fails the chosen calls among those that depend on the service, including the writes of a divided series. The
+// newest call fails first, because the end of an earlier call would release the later calls of its stream.
 func (a *Actor) cancelDependents(cause error, chosen func(*Call) bool) {
 	for k := a.service.dependents.last; k != nil; {
 		c := k.value
 		k = k.prev
 		if chosen(c) {
 			a.cancel(c, cause)
+			continue
+		}
+		for _, single := range slices.Backward(c.singles) {
+			if single.stage != finished && chosen(single) {
+				a.cancel(single, cause)
+			}
 		}
 	}
 }
