@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 	"time"
@@ -108,4 +109,11 @@ func TestANewValueEndsTheConfirmationOfOtherPartitions(t *testing.T) {
 			t.Errorf("after a read of version %d, %v remains", version, f)
 		}
 	}
+}
+
+func TestLinearizableWaiterReadsAtTheLeader(t *testing.T) {
+	s := newFollowerHarness(t, store.Level)
+	read := store.DoOp(bytes.Fields([]byte("xread block 0 streams a 0")))
+	s.submit(&Call{Ops: []store.Op{read}, Block: true, Linearizable: true})
+	s.requestTo(1)
 }

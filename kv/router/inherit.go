@@ -60,6 +60,6 @@ func (c *Call) inherit(parent *Call, role childRole) {
 	case asPop:
 		// Its turn comes from a line at the leader and not from a stream. Even in a session, only the leader may answer it.
 		// It cannot wait for reply memory without holding up that line. The waiter cancels it if the node's service ends.
-		c.Linearizable = parent.Session != nil
+		c.Linearizable = parent.Linearizable || parent.Session != nil
 	}
 }
