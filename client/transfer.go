@@ -44,7 +44,7 @@ func (c *Client) download(ctx context.Context, key string, w io.Writer) (size in
 
 // Upload stores everything that r yields, up to 512 MiB, as the value of a key and returns its size. It reads r to its end
 // before it writes, so the key keeps its value if r fails or is too long. Beyond 4 MiB, the input waits in a temporary file,
-// or in memory if there is no room. Regular files and the readers of packages bytes and strings need no such copy.
+// or in memory if there is no disk space. Regular files and the readers of packages bytes and strings need no such copy.
 //
 // A value above 4 MiB is not written atomically: other clients see a prefix until Upload returns. If the writing fails, that
 // prefix remains, and size is its length. If another client writes the key meanwhile, the error wraps [ErrChanged].

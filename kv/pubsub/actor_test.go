@@ -167,7 +167,7 @@ func TestOnlySilenceOfPartitionZeroClosesSubscribers(t *testing.T) {
 	}
 }
 
-func TestActorRestsWithoutSubscribers(t *testing.T) {
+func TestActorIsIdleWithoutSubscribers(t *testing.T) {
 	s := newScriptedCluster()
 	c, _ := s.subscribe(time.Second)
 	c.Close()

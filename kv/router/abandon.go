@@ -30,7 +30,7 @@ func (a *Actor) cancelAbandoned() {
 	}
 }
 
-// popsAfter returns when waiters may take elements again. After a pause of the process, the front end needs a moment to withdraw
+// popsAfter returns when waiters may take elements again. After a pause of the process, the front end needs a moment to cancel
 // the waiters whose clients have left.
 func (a *Actor) popsAfter() time.Duration {
 	if s := &a.service; s.changed != nil && a.now-s.checkedAt >= minStall {

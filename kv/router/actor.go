@@ -32,10 +32,10 @@ type ActorConfig struct {
 	MapForClients func(ring.Map) ring.Map
 	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
 	Zone string
-	// Survey is the interval at which Home is asked. The default is 500 ms.
+	// Survey is the interval at which Home is polled for the map. The default is 500 ms.
 	Survey time.Duration
-	// SurveysLeaders makes each survey ask about every partition that Home does not hold. Otherwise a new leader of such a
-	// partition may be missing from the map for several surveys.
+	// SurveysLeaders makes each of these polls ask about every partition that Home does not hold. Otherwise a new leader of such a
+	// partition may be missing from the map for several polls.
 	SurveysLeaders bool
 	// Once declares that the transport never duplicates messages, which holds for actors/tcp. A refusal then proves
 	// that a request had no effect. Without Once, a refused write ends as Unknown instead of Unavailable.
@@ -272,7 +272,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case *Confirmation:
 		a.submitConfirmation(m)
 	case Resume:
-		a.grantRoom(m)
+		a.grantMemory(m)
 	case division:
 		a.divideReads(m)
 	case Unblock:
@@ -419,7 +419,7 @@ func (a *Actor) start(ctx actors.Context) {
 	a.timers.at = int64(a.now / tick)
 	a.askForMap(ctx)
 	if a.config.Home != 0 {
-		a.timers.set(&a.maps.survey, surveyTimer{a}, a.now+a.config.Survey)
+		a.timers.set(&a.maps.leaderPoll, leaderPollTimer{a}, a.now+a.config.Survey)
 	}
 }
 

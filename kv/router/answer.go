@@ -20,11 +20,11 @@ const (
 
 	notLeader
 	parked      // the pop of a waiter has no turn
-	overloaded  // the leader has no room
+	overloaded  // the leader has no capacity
 	diskFull    // a replica has no disk space, so less load would not help
 	locked      // a key is locked, or the coordinator cannot reach a partition
 	premature   // the partition has yet to reach the feature level of the command
-	handingOver // the leader takes no commands for a moment, although it has room
+	handingOver // the leader takes no commands for a moment, although it has capacity
 	ahead       // the node has yet to verify the stamp that a user's request names
 	denied      // the user may not send the request
 )

@@ -61,7 +61,7 @@ func (p *partition) batchFirst(queue *list[*Call]) {
 	}
 	b, queued := p.newBatchFor(first, asBatch), first.stage
 	b.add(first)
-	for queue.first != nil && b.fits(queue.first.value) && b.scripts.hasRoomFor(queue.first.value) {
+	for queue.first != nil && b.fits(queue.first.value) && b.scripts.hasCapacityFor(queue.first.value) {
 		b.add(queue.first.value)
 	}
 	b.moveToFront(queued)
@@ -94,7 +94,7 @@ func (a *Actor) newBatch() *batch {
 func (b *batch) add(c *Call) {
 	b.take(c)
 	for _, at := range c.positions {
-		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) && b.scripts.hasRoomFor(at.next.call) {
+		if at.next != nil && b.unblocks(at.next.call) && b.fitsBehind(at.next.call) && b.scripts.hasCapacityFor(at.next.call) {
 			b.add(at.next.call)
 		}
 	}
@@ -185,7 +185,7 @@ func (c *Call) needsPart(write bool) bool {
 // fitsBehind reports whether a call that waits for c may share its command, and so its deadline.
 func (c *Call) fitsBehind(next *Call) bool {
 	if next.bounced && c.bytes+next.bytes > c.actor.config.Scale.Bytes(maxBatchBytes) {
-		return false // a long call that keeps running out of room would be logged again each time
+		return false // a long call that keeps reaching the batch limit would be logged again each time
 	}
 	if !c.repliesFit(next, true) {
 		return false
@@ -287,10 +287,10 @@ func (a *Actor) finishBatch(b *batch, err error) {
 			if why == batchTooLong {
 				c.shrinkBatch(b)
 			}
-			if why == needsRoom {
-				a.note(markNoRoom)
+			if why == limitReached {
+				a.note(markLimitReached)
 			}
-			if why == needsRoom && lackedScript && c.blockedBy > 0 && c.scriptBytes() > 0 {
+			if why == limitReached && lackedScript && c.blockedBy > 0 && c.scriptBytes() > 0 {
 				c.withScripts = true // otherwise each new script of a pipeline would cost a round trip
 			}
 			lackedScript = lackedScript || why == lacksScript

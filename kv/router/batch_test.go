@@ -52,7 +52,7 @@ func TestWhatSharesCommand(t *testing.T) {
 	}
 }
 
-func TestReadWithoutRoomGoesAlone(t *testing.T) {
+func TestReadBeyondTheBatchLimitGoesAlone(t *testing.T) {
 	s := newHarness(t, ActorConfig{})
 	calls := s.submit(streamedGet(1, "a"), streamedGet(2, "b"), streamedGet(3, "c"))
 	s.verdict(s.request(), 1, store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.TooLarge}, {Code: store.Absent}, {Code: store.TooLarge}}})
@@ -109,7 +109,7 @@ func TestPipelinedCallsShareCommand(t *testing.T) {
 	}
 }
 
-func TestPipelineWithoutRoomKeepsOrder(t *testing.T) {
+func TestPipelineBeyondTheBatchLimitKeepsOrder(t *testing.T) {
 	for command, behind := range map[string]store.Code{"lpop a ": store.TooLarge, "lindex a ": store.OK} {
 		s := newTypedHarness(t, 1)
 		calls := s.submit(pipelined(command+"0", command+"1", command+"2", command+"3", command+"4")...)
@@ -163,7 +163,7 @@ func TestLongPipelineOutlastsTimeout(t *testing.T) {
 	}
 }
 
-func TestLongBatchShrinksWithoutRoom(t *testing.T) {
+func TestLongBatchShrinksAtTheBatchLimit(t *testing.T) {
 	s := newTypedHarness(t, 1)
 	s.submit(pipelined(slices.Repeat([]string{"rpush a " + strings.Repeat("x", 1000)}, 200)...)...)
 	long := s.request()

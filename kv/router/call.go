@@ -159,7 +159,7 @@ type callState struct {
 // call is done.
 type form struct {
 	unbatched   bool // it joins no batch
-	bounced     bool // it has run out of room, so it is sent as a large command
+	bounced     bool // it has reached the usual limits, so it is sent as a large command
 	withScripts bool // the texts of its scripts are sent along
 	inRound     bool // the coordinator reads for it, because reading twice has failed
 	needsLeader bool // it is a read that a follower has declined, or that has met a replica with an outdated layout
@@ -236,7 +236,7 @@ func (c *Call) validate() error {
 // token.
 func (a *Actor) route(c *Call) {
 	if len(a.partitions) == 0 {
-		if !a.unroutedLoad.hasRoom(c, a.config.Limit, a.config.LimitBytes) {
+		if !a.unroutedLoad.hasCapacity(c, a.config.Limit, a.config.LimitBytes) {
 			a.failOverloaded(c, errTooMany)
 			return
 		}
@@ -251,7 +251,7 @@ func (a *Actor) route(c *Call) {
 		a.reject(c, err)
 		return
 	}
-	if !p.pending.hasRoom(c, a.config.Limit, a.config.LimitBytes) {
+	if !p.pending.hasCapacity(c, a.config.Limit, a.config.LimitBytes) {
 		a.failOverloaded(c, errTooMany)
 		return
 	}

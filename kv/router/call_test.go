@@ -13,7 +13,7 @@ func large(key string, bytes int) *Call {
 	return &Call{Ops: []store.Op{{Kind: store.Put, Key: []byte(key), Value: make([]byte, bytes)}}}
 }
 
-// A leader that has no room may have some soon, so the call is tried until its time is
+// A leader that has no capacity may have some soon, so the call is tried until its time is
 // up, at a pace that leaves the leader alone; then its caller learns that nothing happened.
 func TestOverloadedIsRetriedUntilDeadline(t *testing.T) {
 	s := newHarness(t, ActorConfig{Once: true, Timeout: 10 * time.Second})

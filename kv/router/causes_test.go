@@ -69,7 +69,7 @@ func TestSessionWaitsForTheTimeOfDay(t *testing.T) {
 	}
 }
 
-// A refusal that is not for lack of room narrows the window too, and a leader may be found just before a deadline.
+// A refusal that is not for lack of capacity narrows the window too, and a leader may be found just before a deadline.
 func TestUnsentCallIsOverloadedOnlyUnderLoad(t *testing.T) {
 	for reason, want := range map[string]Code{"": Overloaded, message.HandingOver: Unavailable} {
 		s := newHarness(t, ActorConfig{Once: true, Silence: time.Minute})

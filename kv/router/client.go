@@ -127,14 +127,14 @@ func Attach(ctx context.Context, h Host, self actors.NodeID, c Config) (*Client,
 	if h, ok := h.(advertisingHost); ok {
 		config.MapForClients = h.MapForClients
 	}
-	if h, ok := h.(surveyingHost); ok {
+	if h, ok := h.(leaderPollingHost); ok {
 		config.SurveysLeaders = h.SurveysLeaders()
 	}
 	return client.start(ctx, config)
 }
 
-// A surveyingHost is a [Host] that chooses [ActorConfig.SurveysLeaders].
-type surveyingHost interface {
+// A leaderPollingHost is a [Host] that chooses [ActorConfig.SurveysLeaders].
+type leaderPollingHost interface {
 	SurveysLeaders() bool
 }
 

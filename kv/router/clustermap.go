@@ -24,11 +24,11 @@ type mapCache struct {
 	tries        int
 	unanswered   int // requests since the last map, also for calls that are done
 	retry        timer
-	survey       timer
+	leaderPoll   timer
 	upgrade      timer
 
 	disputes     []dispute     // by partition; only a client that runs on a node has any
-	askedLeaders []ring.NodeID // the disputed leaders that were asked since the last survey
+	askedLeaders []ring.NodeID // the disputed leaders that were asked since the last poll
 
 	timeOfDay      raft.Stamp    // the wall-clock time that a node last reported
 	timeFreshUntil time.Duration // until when a session may be born at timeOfDay
@@ -43,8 +43,8 @@ type dispute struct {
 	trustedUntil time.Duration // the leader has confirmed that it leads, so further reports do not count until then
 }
 
-// trustedSurveys is the number of surveys for which a leader's confirmation holds, so that one lost answer changes nothing.
-const trustedSurveys = 3
+// trustedPolls is the number of polls for which a leader's confirmation holds, so that one lost answer changes nothing.
+const trustedPolls = 3
 
 // silentRequests is how many requests for the map stay unanswered before the client looks for nodes
 // that its map lacks.
@@ -135,13 +135,13 @@ func (m mapTimer) expire(ctx actors.Context) {
 	a.requestMap(ctx)
 }
 
-// A surveyTimer periodically asks which nodes lead. It asks the client's own node, and also a random member if that
+// A leaderPollTimer periodically asks which nodes lead. It asks the client's own node, and also a random member if that
 // node does not hold all partitions.
-type surveyTimer struct{ actor *Actor }
+type leaderPollTimer struct{ actor *Actor }
 
-func (s surveyTimer) expire(ctx actors.Context) {
+func (s leaderPollTimer) expire(ctx actors.Context) {
 	a := s.actor
-	a.timers.set(&a.maps.survey, s, a.now+a.config.Survey)
+	a.timers.set(&a.maps.leaderPoll, s, a.now+a.config.Survey)
 	a.maps.askedLeaders = a.maps.askedLeaders[:0]
 	sendMapRequest(ctx, a.config.Home)
 	m := &a.maps.current
@@ -282,7 +282,7 @@ func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeI
 		isSource := m.Owns(sender, p) && (sender == home || !m.Owns(home, p))
 		switch {
 		case sender == d.leader && named == sender:
-			leaders[p], d.trustedUntil = named, a.now+trustedSurveys*a.config.Survey
+			leaders[p], d.trustedUntil = named, a.now+trustedPolls*a.config.Survey
 		case sender == d.leader:
 			leaders[p], *d = named, dispute{}
 		case isSource && named == 0 && sender != leaders[p]:
@@ -299,7 +299,7 @@ func (a *Actor) mergeLeaders(from actors.NodeID, m wire.ClusterMap) []ring.NodeI
 	return leaders
 }
 
-// askDisputedLeaders asks each leader of a [dispute] for its map. It asks a node at most once per survey, because the
+// askDisputedLeaders asks each leader of a [dispute] for its map. It asks a node at most once per poll, because the
 // answer may begin a dispute about another partition.
 func (a *Actor) askDisputedLeaders(ctx actors.Context) {
 	t := &a.maps

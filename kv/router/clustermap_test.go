@@ -161,7 +161,7 @@ func TestCallsWithoutKey(t *testing.T) {
 	}
 }
 
-func TestSurveyOfAttachedClient(t *testing.T) {
+func TestAttachedClientPollsForLeaders(t *testing.T) {
 	var known wire.ClusterMap
 	s := newHarnessWithoutMap(t, ActorConfig{Home: 1, OnMap: func(m wire.ClusterMap) { known = m }})
 	m := testMap()
@@ -219,18 +219,18 @@ func TestLeaderOverrulesReplicaThatKnowsNone(t *testing.T) {
 					t.Errorf("got the leader %d and requests to %v, want %d and %v", got, asked, want, wantAsked)
 				}
 			}
-			survey := s.actor.config.Survey
+			interval := s.actor.config.Survey
 			report(c.replica, 2, 2)
 			report(c.replica, 0, 0, 2) // the leader may have crashed
 			report(2, 2, 2)
-			report(c.replica, 0, 2) // one request per survey
-			s.pass(2 * survey)
+			report(c.replica, 0, 2) // one request per interval
+			s.pass(2 * interval)
 			report(c.replica, 0, 2, 2)
-			s.pass(2 * survey)
+			s.pass(2 * interval)
 			report(c.replica, 0, 0, 2) // the leader has stopped answering
 			report(2, 2, 2)
 			report(c.replica, 4, 4) // a new leader counts at once
-			s.pass(2 * survey)
+			s.pass(2 * interval)
 			report(c.replica, 0, 0, 4)
 		})
 	}

@@ -22,16 +22,16 @@
 //	awaitingMap         the first cluster map             Actor.resume                routing
 //	awaitingToken       the check of its session token    Actor.verifyTokens          routing
 //	awaitingLevel       a higher feature level            Actor.resume                routing
-//	awaitingRoom        memory for its reply: room.go     Actor.grantRoom             routing
+//	awaitingMemory      reply memory: see memory.go       Actor.grantMemory           routing
 //	awaitingDivision    its caller: series_reads.go       Actor.divideReads           awaitingStream
 //	awaitingCounts      subscriber counts: counts.go      Actor.endQuestion           headOfStream, or see below
 //	headOfStream        the start of an ordered run       Actor.startRuns             routing
-//	queuedRead          a leader with room                partition.sendFrom          atLeader, batched, uploading
-//	queuedWrite         a leader with room, and a serial  partition.sendFrom          atLeader, batched, uploading, awaitingWindow
-//	awaitingWindow      room in the window: see flow.go   partition.sendFrom          atLeader, batched, uploading
+//	queuedRead          a leader with capacity            partition.sendFrom          atLeader, batched, uploading
+//	queuedWrite         a leader with capacity, a serial  partition.sendFrom          atLeader, batched, uploading, awaitingWindow
+//	awaitingWindow      the write window: see flow.go     partition.sendFrom          atLeader, batched, uploading
 //	uploading           the replies to its pieces         partition.continueUpload    resending
 //	atLeader            a response                        partition.handleResponse    finished, resending, awaitingLock, expiring
-//	resending           a leader with room                partition.sendFrom          atLeader
+//	resending           a leader with capacity            partition.sendFrom          atLeader
 //	awaitingLock        a pause after it met a lock       blockedTimer.expire         resending
 //	expiring            its deadline, without resending   Call.expire                 finished
 //	awaitingFreshness   a stamp from the leader           partition.refresh           queuedForReplica
@@ -40,7 +40,7 @@
 //	resendingToReplica  the choice of a replica           partition.sendSessionReads  atReplica
 //
 // A call is ready when it has a partition and waits for no other call of its stream. Then partition.enqueue moves it to
-// awaitingCounts, awaitingDivision, awaitingRoom, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica,
+// awaitingCounts, awaitingDivision, awaitingMemory, awaitingLevel, readingParts, divided, awaitingFreshness, queuedForReplica,
 // queuedRead or queuedWrite.
 //
 // Actor.route moves a call that is not ready to awaitingMap, awaitingToken, awaitingLevel, blocking or awaitingStream. It

@@ -23,15 +23,15 @@ type masterEpochs struct {
 type fence struct {
 	logged  uint64
 	writing bool
-	// excusedUntil is when the write is repeated for a partition below [store.FencingLevel]. Calls do not wait meanwhile, because
+	// retryAt is when the write is repeated for a partition below [store.FencingLevel]. Calls do not wait meanwhile, because
 	// the partition cannot reach that level while a member is down.
-	excusedUntil time.Duration
+	retryAt time.Duration
 }
 
 // needsFence reports whether linearizable reads and waiters have to wait for the partition to log the newest master epoch.
 func (p *partition) needsFence() bool {
 	a := p.actor
-	return p.fence.logged < a.masterEpochs.newest && a.now >= p.fence.excusedUntil && p != a.coordinator
+	return p.fence.logged < a.masterEpochs.newest && a.now >= p.fence.retryAt && p != a.coordinator
 }
 
 // writeFence logs the newest master epoch if something is waiting for that.
@@ -47,7 +47,7 @@ func (p *partition) writeFence() {
 		if errors.Is(c.Err, ErrOverloaded) { // the next attempt could otherwise fail just as quickly
 			p.pausedUntil = max(p.pausedUntil, a.now+a.config.Backoff)
 		} else if c.Err == nil && p.fence.logged < c.MasterEpoch {
-			p.fence.excusedUntil = a.now + a.config.Resend
+			p.fence.retryAt = a.now + a.config.Resend
 		}
 		p.markDirty()
 	}

@@ -107,7 +107,7 @@ func (c *Call) expire(actors.Context) {
 		c.shareDeadline(ahead)
 		return
 	}
-	// An overload is noted now, because calls that expire first make room.
+	// An overload is noted now, because calls that expire first free capacity.
 	if p := c.partition; p != nil && p.atLimit() && c.actor.now >= p.backlogUntil {
 		p.noteOverload()
 	}

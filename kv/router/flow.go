@@ -14,7 +14,7 @@ import (
 // A flow is the state of the long writes to one partition.
 type flow struct {
 	window     int           // long writes wait while this many bytes are in flight
-	ceiling    int           // unless zero, the limit of the window since the leader has had no room for a write
+	ceiling    int           // unless zero, the limit of the window since the leader has had no capacity for a write
 	inUse      bool          // a long write has been answered since the window was reset
 	usedAt     time.Duration // when the window was reset, or a long write was last answered
 	extendedAt time.Duration // when the deadlines in awaitingWindow were last restarted
@@ -77,12 +77,12 @@ func (p *partition) windowsAhead(bytes, queuedBytes int) int {
 	return (p.inFlightLoad.bytes + p.queues[awaitingWindow].count*bytes + queuedBytes) / p.window()
 }
 
-// mustDelayCopy reports whether a long write that the leader had no room for has to wait for the window, too.
+// mustDelayCopy reports whether a long write that the leader had no capacity for has to wait for the window, too.
 func (p *partition) mustDelayCopy(c *Call) bool {
 	return c.overloads > 0 && c.isLongWrite() && p.inFlightLoad.bytes >= p.window()
 }
 
-// limitWindow is called when the leader has no room for a long write that is in flight. Its latency does not show that
+// limitWindow is called when the leader has no capacity for a long write that is in flight. Its latency does not show that
 // limit, so the window would keep growing, and each refused write would cross the link again.
 func (p *partition) limitWindow(c *Call) {
 	f, window := &p.flow, p.window()

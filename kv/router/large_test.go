@@ -97,7 +97,7 @@ func (s *harness) applyUntil(kind store.Kind) sentRequest {
 }
 
 // The call in flight may be waiting for the memory that the upload holds.
-func TestJoinNeedsNoRoomForItsData(t *testing.T) {
+func TestJoinNeedsNoCapacityForItsData(t *testing.T) {
 	s := newLargeHarness(t)
 	s.actor.config.FlightBytes = 5 * testPieceBytes
 	s.submit(put("waiting"))

@@ -14,7 +14,7 @@ const (
 	markOverloaded       = "client/leader-overloaded"
 	markFailedOverloaded = "client/crowded-out"
 	markLate             = "client/late-answer"
-	markNoRoom           = "client/no-room-in-batch"
+	markLimitReached     = "client/no-room-in-batch"
 	markMapAgain         = "client/map-asked-again"
 	markUploaded         = "client/command-in-pieces"
 	markScriptSpans      = "client/script-spans-partitions"
@@ -64,7 +64,7 @@ func Marks() []actors.Mark {
 		{Name: markOverloaded, Meaning: "an overloaded leader temporarily rejected a call"},
 		{Name: markFailedOverloaded, Meaning: "a call failed without effect because of overload"},
 		{Name: markLate, Meaning: "a reply arrived for a call that had already finished"},
-		{Name: markNoRoom, Meaning: "a call was resent because its batch had no room for it"},
+		{Name: markLimitReached, Meaning: "a call was resent because its batch had reached a limit"},
 		{Name: markMapAgain, Meaning: "the cluster map was requested again because no reply arrived"},
 	}
 }

@@ -363,15 +363,15 @@ func (p *partition) slowDown(ctx actors.Context, from actors.NodeID, overloads i
 // atLimit reports whether calls wait because this client has as much in flight as it may.
 func (p *partition) atLimit() bool {
 	config := &p.actor.config
-	lacksRoom := func(queue *list[*Call]) bool {
-		return queue.first != nil && !p.inFlightLoad.hasRoom(queue.first.value, config.Limit, config.FlightBytes)
+	lacksCapacity := func(queue *list[*Call]) bool {
+		return queue.first != nil && !p.inFlightLoad.hasCapacity(queue.first.value, config.Limit, config.FlightBytes)
 	}
 	sessionFull := p.queues[queuedWrite].count > 0 && p.session != nil && p.session.full(p.actor.config.Scale)
 	windowFull := p.queues[awaitingWindow].count > 0
-	return sessionFull || windowFull || lacksRoom(&p.queues[queuedRead]) || lacksRoom(&p.queues[queuedWrite])
+	return sessionFull || windowFull || lacksCapacity(&p.queues[queuedRead]) || lacksCapacity(&p.queues[queuedWrite])
 }
 
-// noteOverload records a lack of room. If the overload lasts, the next refusal follows within the longest
+// noteOverload records a lack of capacity. If the overload lasts, the next refusal follows within the longest
 // pause and the wait for an answer.
 func (p *partition) noteOverload() {
 	a := p.actor

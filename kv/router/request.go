@@ -28,7 +28,7 @@ type request struct {
 	sends     int           // copies that were sent
 	fetches   int           // copies that asked for a further piece of the reply
 	refusals  int           // responses which say that the copy they answer had no effect
-	overloads int           // refusals for lack of room
+	overloads int           // refusals for lack of capacity
 
 	transit     actors.Transit // of the last copy
 	noCopyUntil time.Duration  // until then, the last copy is not overdue, because it has waited for the link
@@ -90,7 +90,7 @@ const opBytes = 48
 // encode returns the command of c as it is sent.
 func (a *Actor) encode(c *Call) []byte {
 	// The log keeps the body, so a short one is copied into memory of its exact size. A long one is
-	// encoded in place, with room for the usual overhead of the session and of each operation.
+	// encoded in place, with capacity for the usual overhead of the session and of each operation.
 	const copiedBytes = 16 << 10
 	c.large = c.isLarge()
 	assumes := c.assumedLayout()

@@ -281,7 +281,7 @@ func (p *partition) retry(c *Call) {
 	switch {
 	case c.attempt != nil:
 		c.moveTo(resendingToReplica)
-	case c.download != nil || c.upload != nil: // the calls that wait for room must not hold it up
+	case c.download != nil || c.upload != nil: // the calls that wait for capacity must not hold it up
 		c.moveToFront(resending)
 	default:
 		c.moveTo(resending)

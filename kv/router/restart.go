@@ -15,9 +15,9 @@ type restartReason uint8
 
 const (
 	noRestart restartReason = iota
-	// needsRoom: the call is a read that has exceeded the usual limits, or its batch has ended without running it. The
-	// batch has run out of room, stopped at an earlier member, or been split up after it met a lock.
-	needsRoom
+	// limitReached: the call is a read that has exceeded the usual limits, or its batch has ended without running it. The
+	// batch has reached its own limits, stopped at an earlier member, or been split up after it met a lock.
+	limitReached
 	// lacksScript: a store has answered that it lacks the text of a script. That is the final outcome of the serial.
 	lacksScript
 	// spansPartitions: a store has undone a script that used a key of another partition. That is final, too.
@@ -56,7 +56,7 @@ func (a *Actor) restart(c *Call, why restartReason) {
 	a.endRequest(c)
 	c.request = request{}
 	switch why {
-	case needsRoom:
+	case limitReached:
 		c.bounced = true
 		c.unbatched = c.unbatched || c.blockedBy == 0
 		a.predictCounts(c) // an earlier member of its batch may have shown what its scripts need
@@ -113,13 +113,13 @@ func (c *Call) restartReason(results []store.Result) restartReason {
 	case c.isBatch(): // each member has a reason of its own
 		return noRestart
 	case c.outgrowsSeries(results):
-		return needsRoom
+		return limitReached
 	case c.needsCoordinator(results):
 		return c.whyUndone(results)
 	case c.needsScripts(results):
 		return lacksScript
-	case hadUsualLimits && a.maps.current.Level >= store.LargeLevel && slices.ContainsFunc(results, a.needsMoreRoom):
-		return needsRoom
+	case hadUsualLimits && a.maps.current.Level >= store.LargeLevel && slices.ContainsFunc(results, a.needsHigherLimits):
+		return limitReached
 	}
 	return noRestart
 }
@@ -127,7 +127,7 @@ func (c *Call) restartReason(results []store.Result) restartReason {
 // restartReason returns why a batch that has succeeded has no outcome for one of its members, or noRestart.
 func (b *batch) restartReason(m batchMember) restartReason {
 	if m.to > len(b.Results) {
-		return cmp.Or(b.refusal, needsRoom)
+		return cmp.Or(b.refusal, limitReached)
 	}
 	c, results := m.call, b.Results[m.from:m.to]
 	// A store stops at a script that spans partitions, unless its feature level is still too low.
@@ -139,17 +139,17 @@ func (b *batch) restartReason(m batchMember) restartReason {
 	case c.needsScripts(results):
 		return lacksScript
 	case c.blockedBy > 0: // a member before it has been restarted
-		return needsRoom
+		return limitReached
 	case c.outgrowsSeries(results):
-		return needsRoom
-	case sharedLimits && slices.ContainsFunc(results, c.actor.needsMoreRoom):
-		return needsRoom
+		return limitReached
+	case sharedLimits && slices.ContainsFunc(results, c.actor.needsHigherLimits):
+		return limitReached
 	}
 	return noRestart
 }
 
-// needsMoreRoom reports whether a result might be different if its operation had the limits of a large command to itself.
-func (a *Actor) needsMoreRoom(r store.Result) bool {
+// needsHigherLimits reports whether a result might be different if its operation had the limits of a large command to itself.
+func (a *Actor) needsHigherLimits(r store.Result) bool {
 	fitsLargeReply := r.Number <= store.MaxLargeValueBytes && a.maps.current.Level >= store.LargeLevel
 	return r.Code == store.TooLarge || (r.Code == store.OnlyRanges && fitsLargeReply)
 }

@@ -41,8 +41,8 @@ func (t *attachedTexts) lacks(c *Call, o *store.Op) bool {
 	return o.Script != nil && (c.withScripts || o.Kind == store.EvalReadOnly) && !t.hashes[string(o.ScriptHash())]
 }
 
-// hasRoomFor reports whether the texts of c fit into the batch.
-func (t *attachedTexts) hasRoomFor(c *Call) bool {
+// hasCapacityFor reports whether the texts of c fit into the batch.
+func (t *attachedTexts) hasCapacityFor(c *Call) bool {
 	bytes := t.bytes
 	for i := range c.Ops {
 		if o := &c.Ops[i]; t.lacks(c, o) {

@@ -19,8 +19,8 @@ func (p *partition) enqueue(c *Call) {
 	case c.mustDivide():
 		c.awaitDivision()
 	case c.lackingBytes > 0:
-		c.awaitRoom()
-	case c.isSpanningSeries() && !p.actor.suitsRound(c):
+		c.awaitMemory()
+	case c.isSpanningSeries() && !p.actor.formsRun(c):
 		p.actor.divide(c, nil)
 	case p == p.actor.coordinator && c.readsKeyspace():
 		p.actor.readKeyspace(c)
@@ -40,7 +40,7 @@ func (p *partition) enqueue(c *Call) {
 	p.markDirty()
 }
 
-// sendQueued sends as many queued calls as the leader has room for, or searches for the leader.
+// sendQueued sends as many queued calls as the leader has capacity for, or searches for the leader.
 func (p *partition) sendQueued(ctx actors.Context) {
 	a := p.actor
 	p.queueConfirmations()
@@ -102,7 +102,7 @@ func (p *partition) sendFrom(ctx actors.Context, s stage) {
 		if c.upload != nil { // its data has arrived in pieces, and only the Join is left
 			bytes = math.MaxInt
 		}
-		if !p.inFlightLoad.hasRoom(c, calls, bytes) {
+		if !p.inFlightLoad.hasCapacity(c, calls, bytes) {
 			return
 		}
 		if isNewWrite && !c.isPiece() && !p.numberWrite(ctx, c) {
@@ -149,7 +149,7 @@ func (l *load) remove(c *Call) { l.calls, l.bytes = l.calls-1, l.bytes-c.loadByt
 // are counted separately.
 func (c *Call) loadBytes() int { return min(c.bytes, store.MaxValueBytes) }
 
-// hasRoom reports whether another call fits within the limits. A call of any size fits into an empty load.
-func (l *load) hasRoom(c *Call, calls, bytes int) bool {
+// hasCapacity reports whether another call fits within the limits. A call of any size fits into an empty load.
+func (l *load) hasCapacity(c *Call, calls, bytes int) bool {
 	return l.calls < calls && (l.calls == 0 || l.bytes+c.loadBytes() <= bytes)
 }

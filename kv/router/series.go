@@ -32,17 +32,17 @@ func SuitsSeries(o *store.Op) bool {
 	return keys == 1
 }
 
-// isValidSeries reports whether the operations of a series suit each other, and whether a series of reads can be divided.
+// isValidSeries reports whether the operations are accepted in a series, and whether a series of reads can be divided.
 func (c *Call) isValidSeries() bool {
-	suits := SuitsSeries
+	accepts := SuitsSeries
 	if !c.Ops[0].IsWrite() {
 		if len(c.Ops) < 2 || c.Stream == 0 || !c.Pipelined || c.NeedsRoom == nil || c.Session != nil {
 			return false
 		}
-		suits = SuitsReadSeries
+		accepts = SuitsReadSeries
 	}
 	for i := range c.Ops {
-		if !suits(&c.Ops[i]) {
+		if !accepts(&c.Ops[i]) {
 			return false
 		}
 	}
@@ -54,8 +54,8 @@ func (c *Call) isSpanningSeries() bool {
 	return c.Series && c.write && c.home == c.actor.coordinator && c.isOnlyOrdered()
 }
 
-// suitsRound reports whether the calls of a series would form a run for the coordinator.
-func (a *Actor) suitsRound(c *Call) bool {
+// formsRun reports whether the calls of a series would form a run for the coordinator.
+func (a *Actor) formsRun(c *Call) bool {
 	if !c.batchable(true) || a.coordinator.isUnreachable() || slices.ContainsFunc(a.partitions, (*partition).lacksLeader) {
 		return false
 	}
@@ -74,7 +74,7 @@ func (b *batch) appliedOf(m batchMember) []store.Result {
 		return nil
 	}
 	results := b.Results[m.from:m.to]
-	return results[:max(slices.IndexFunc(results, b.actor.needsMoreRoom), 0)]
+	return results[:max(slices.IndexFunc(results, b.actor.needsHigherLimits), 0)]
 }
 
 // divide replaces a series by a call for each operation after those that were applied. The series is the first of its

@@ -57,8 +57,8 @@ func (c *Call) outgrowsSeries(results []store.Result) bool {
 func (c *Call) awaitDivision() {
 	ask := c.NeedsDivision
 	if ask == nil {
-		needsRoom, bytes := c.NeedsRoom, max(c.ReplyBytes, 1)
-		ask = func() { needsRoom(bytes) }
+		report, bytes := c.NeedsRoom, max(c.ReplyBytes, 1)
+		ask = func() { report(bytes) }
 	}
 	c.askCaller(awaitingDivision, ask)
 }

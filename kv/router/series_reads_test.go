@@ -163,7 +163,7 @@ func TestReadSeriesHasOnlyQuickReadsOfOneKey(t *testing.T) {
 	for command, want := range map[string]bool{"hget a f": true, "llen a": true, "hgetall a": false, "sinter a b": false, "lpush a x": false} {
 		op := store.DoOp(bytes.Fields([]byte(command)))
 		if got := SuitsReadSeries(&op); got != want {
-			t.Errorf("%s suits a series: %v", command, got)
+			t.Errorf("%s is accepted in a series: %v", command, got)
 		}
 	}
 }

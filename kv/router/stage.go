@@ -18,7 +18,7 @@ const (
 	awaitingMap
 	awaitingToken
 	awaitingLevel
-	awaitingRoom
+	awaitingMemory
 	awaitingDivision
 	awaitingCounts
 	headOfStream

@@ -83,9 +83,9 @@ func (a *Actor) verifyTokens(ctx actors.Context) {
 	if m.Stamp != 0 { // an election may move stamps ahead of the time by the gap
 		plausible = max(plausible, m.Stamp+raft.Stamp(a.now-a.maps.confirmedAt)+raft.TermStampGap)
 	}
-	surveyed := never // lastStamp covers every entry that was applied before this time
+	coveredUntil := never // lastStamp covers every entry that was applied before this time
 	for _, p := range a.partitions {
-		surveyed = min(surveyed, p.fresh.before)
+		coveredUntil = min(coveredUntil, p.fresh.before)
 	}
 	for k := unverified.first; k != nil; {
 		c := k.value
@@ -98,7 +98,7 @@ func (a *Actor) verifyTokens(ctx actors.Context) {
 			s.position.raise(s.claim.position)
 			s.cluster.raise(raft.Stamp(m.Cluster)) // last, since it admits direct reads
 			s.claim = token{}
-		case c.readyAt >= surveyed:
+		case c.readyAt >= coveredUntil:
 			continue
 		case m.Level >= store.LayoutLevel && a.maps.confirmedAt <= c.readyAt: // the position may be from a group that was added
 			a.askForMap(ctx)

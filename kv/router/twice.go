@@ -59,7 +59,7 @@ func (a *Actor) readTwice(c *Call) {
 	d.send()
 }
 
-// At most maxFreeParts finished parts are kept for reuse, each with room for at most maxFreePartOps operations.
+// At most maxFreeParts finished parts are kept for reuse, each with a capacity of at most maxFreePartOps operations.
 const maxFreeParts, maxFreePartOps = 1024, 8
 
 func (p *partition) newReadPart(c *Call) (part *readPart) {
@@ -153,7 +153,7 @@ func (d *doubleRead) check() {
 	c.actor.note(markReadTwice)
 	d.checking = true
 	for _, part := range d.parts {
-		part.ReplyBytes = 0 // versions need no room
+		part.ReplyBytes = 0 // versions need no memory
 		for i := range part.Ops {
 			if o := &part.Ops[i]; o.Kind != store.Begin {
 				*o = store.Op{Kind: store.Require, DB: o.DB, Key: o.Key, Version: part.Results[i].Version, Since: part.Stamp}
@@ -196,7 +196,7 @@ func (d *doubleRead) end(unchanged int) {
 	aborted := c.Ops[0].Kind == store.Begin && slices.ContainsFunc(c.Results, aborts)
 	switch {
 	case c.outgrowsSeries(c.Results):
-		d.restart(needsRoom)
+		d.restart(limitReached)
 	case c.isBatch() || (!changed && !aborted):
 		a.finish(c, nil)
 	default:

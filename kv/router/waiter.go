@@ -64,7 +64,7 @@ const (
 )
 
 // A new waiter sends its pop without waiting for a turn only if the pops to its partition take less than one in
-// triesShare of the session's window. That leaves room for other calls when many waiters arrive at once.
+// triesShare of the session's window. That leaves slots for other calls when many waiters arrive at once.
 const triesShare = 4
 
 // block begins a call with Block, or reports false if its command cannot wait.

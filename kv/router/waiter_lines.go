@@ -99,12 +99,12 @@ func (l *line) admit(t *ticket) {
 	l.updateStandIns()
 }
 
-// updateStandIns sends the stand-ins that the held tickets need, or withdraws them if none is held.
+// updateStandIns sends the stand-ins that the held tickets need, or drops them if none is held.
 func (l *line) updateStandIns() {
 	if l.held.count == 0 {
-		withdraw(&l.probe)
+		dropStandIn(&l.probe)
 		if l.joining == 0 {
-			withdraw(&l.sentinel)
+			dropStandIn(&l.sentinel)
 		}
 		l.probePause.remove()
 		return
@@ -128,7 +128,7 @@ func (l *line) sendStandIn(place, rank uint64) *ticket {
 	return t
 }
 
-func withdraw(standIn **ticket) {
+func dropStandIn(standIn **ticket) {
 	if t := *standIn; t != nil {
 		*standIn = nil
 		t.leave()
@@ -149,7 +149,7 @@ func (l *line) standInParked(t *ticket) {
 	if l.sentinel == nil && len(placed) > 0 {
 		l.sentinel, l.probe = t, nil
 	}
-	withdraw(&l.probe)
+	dropStandIn(&l.probe)
 	for _, held := range placed {
 		held.setPlace(t.place)
 	}
@@ -174,10 +174,10 @@ func (l *line) standInCalled(t *ticket) {
 		}
 	}
 	if t == l.probe {
-		withdraw(&l.probe)
+		dropStandIn(&l.probe)
 		l.probePause.remove() // elements are waiting
 	} else if l.joining == 0 {
-		withdraw(&l.sentinel)
+		dropStandIn(&l.sentinel)
 	}
 	l.updateStandIns()
 }
@@ -189,7 +189,7 @@ func (l *line) arrived(t *ticket) {
 	}
 	t.awaited = false
 	if l.joining--; l.joining == 0 {
-		withdraw(&l.sentinel)
+		dropStandIn(&l.sentinel)
 		l.updateStandIns()
 	}
 }

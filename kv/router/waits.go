@@ -6,7 +6,7 @@ import "github.com/understudy-kv/understudy/raft/waits"
 //
 // A batch counts as one call, and the calls behind a waiting call of a stream are not counted. Neither are the steps that a
 // healthy cluster takes: a round trip, the gathering of a batch, and a blocking command's wait for data. A call that waits for
-// one of the router's own calls, such as a fence, is counted through that call. The caller counts the waits in awaitingRoom.
+// one of the router's own calls, such as a fence, is counted through that call. The caller counts the waits in awaitingMemory.
 
 // noWait is the reason of a call that does not wait. The zero reason belongs to replicas, so a router has no other use for it.
 const noWait waits.Reason = 0
@@ -109,7 +109,7 @@ func (p *partition) reasonIn(s stage) waits.Reason {
 		return waits.Leader
 	case s == queuedWrite && p.session != nil && p.session.full(a.config.Scale):
 		return waits.BusyLeader
-	case !p.inFlightLoad.hasRoom(p.queues[s].first.value, p.maxInFlight, a.config.FlightBytes):
+	case !p.inFlightLoad.hasCapacity(p.queues[s].first.value, p.maxInFlight, a.config.FlightBytes):
 		return waits.BusyLeader
 	}
 	return noWait

@@ -76,7 +76,7 @@ func (p *partition) endSerial(s *writeSession, serial uint64) {
 	if s.retired && s.acked > acked {
 		p.acknowledge(s.header(s.last + 1))
 	}
-	p.markDirty() // the session may have room for other writes now
+	p.markDirty() // the session may have a free slot for other writes now
 }
 
 // mayBeginSession raises the actor's stamp to the wall-clock time. If that time is unknown, it requests the time and

@@ -67,7 +67,7 @@ func (s *Server) open(ctx context.Context) (err error) {
 	if s.router.Client, err = router.Attach(ctx, s.router, self, router.Config{Timeout: c.tuning.RedisTimeout}); err != nil {
 		return err
 	}
-	s.oldClients.setSurvey(func() map[ring.NodeID]wire.NodeStatus { return status.Observe(s.life, s.router).Answers })
+	s.oldClients.setAskMembers(func() map[ring.NodeID]wire.NodeStatus { return status.Observe(s.life, s.router).Answers })
 	s.monitor = admin.StartMonitor(s.router, self, func() { s.engine.Send(actors.Ref{Node: self, Name: wire.Name}, node.CaughtUp{}) })
 	s.running.Go(func() { s.discovery.watch(s.life, s.monitor) })
 	s.running.Go(func() { s.discovery.patrol(s.life) })

@@ -25,7 +25,7 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	if len(sizes) == 1 { // its keys are streamed, unless the backup calls BeforeReplay
 		memory = math.MaxUint64
 	}
-	if err := checkRoomForBackup(sizes, s.monitor.State().Disk, memory); err != nil {
+	if err := checkCapacityForBackup(sizes, s.monitor.State().Disk, memory); err != nil {
 		return nil, 0, err
 	}
 	config := router.Config{TLS: c.security.peers.TLS, Secret: c.security.peers.Secret, SecretOptional: c.security.peers.SecretOptional, Log: c.log}
@@ -40,7 +40,7 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 		return nil, 0, err
 	}
 	result, err := backup.Write(ctx, cluster, file.File, backup.Options{
-		SpoolDir: c.dir, BeforeReplay: func() error { return checkRoomForBackup(sizes, wire.DiskStatus{}, s.memoryForBackup()) },
+		SpoolDir: c.dir, BeforeReplay: func() error { return checkCapacityForBackup(sizes, wire.DiskStatus{}, s.memoryForBackup()) },
 	})
 	if err == nil {
 		_, err = file.Seek(0, io.SeekStart)
@@ -52,7 +52,7 @@ func (s *Server) takeBackup(ctx context.Context) (io.ReadCloser, int64, error) {
 	return file, result.Bytes, nil
 }
 
-// memoryForBackup returns the free memory for [checkRoomForBackup], which lets a partition take a quarter of it. Within the
+// memoryForBackup returns the free memory for [checkCapacityForBackup], which lets a partition take a quarter of it. Within the
 // budget, a partition may take [budget.Work.Backup], and what the node's own data leaves of the share for data.
 func (s *Server) memoryForBackup() uint64 {
 	shares, work := budget.Divide(s.config.memoryBudget), budget.DivideWork(s.config.memoryBudget)
@@ -73,9 +73,9 @@ func (s *Server) partitionSizes(ctx context.Context) []uint64 {
 	return sizes
 }
 
-// checkRoomForBackup keeps a backup from endangering the node. A backup takes memory for one partition and its garbage,
+// checkCapacityForBackup keeps a backup from endangering the node. A backup takes memory for one partition and its garbage,
 // and disk space for the snapshots, the logs and the result. It gets at most half of what is free.
-func checkRoomForBackup(sizes []uint64, disk wire.DiskStatus, freeMemory uint64) error {
+func checkCapacityForBackup(sizes []uint64, disk wire.DiskStatus, freeMemory uint64) error {
 	var largest, total uint64
 	for _, size := range sizes {
 		largest, total = max(largest, size), total+size
@@ -104,8 +104,8 @@ func freeMemory() uint64 {
 		kib, _ := strconv.ParseUint(string(match[1]), 10, 54)
 		free = kib << 10
 	}
-	if limit, room := heapRoom(); limit < math.MaxInt64 {
-		free = min(free, room)
+	if limit, headroom := heapHeadroom(); limit < math.MaxInt64 {
+		free = min(free, headroom)
 	}
 	if free == math.MaxUint64 {
 		return assumedFreeMemory

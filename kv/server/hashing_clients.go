@@ -12,7 +12,7 @@ import (
 )
 
 // hashingClients tracks the Go clients of earlier releases, which hash every key because they know no prefix rules. The
-// controller withdraws automatic rules for them. Until then, stores refuse their misplaced keys, and the node holds back
+// controller removes automatic rules for them. Until then, stores refuse their misplaced keys, and the node holds back
 // their scans and subscriptions, which could miss keys without an error.
 type hashingClients struct {
 	mu      sync.Mutex

@@ -139,7 +139,7 @@ func (c *nodeConfig) adopt(m ring.Map) error {
 		c.tuning.ElectionTimeout = cmp.Or(m.Settings.ElectionTimeout, c.tuning.ElectionTimeout)
 	}
 	if err := c.tuning.validateTimes(); err != nil {
-		return invalid(fmt.Errorf("lower --heartbeat to suit the cluster's election timeout: %w", err))
+		return invalid(fmt.Errorf("lower --heartbeat to fit the cluster's election timeout: %w", err))
 	}
 	return nil
 }

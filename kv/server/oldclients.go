@@ -19,13 +19,13 @@ import (
 type oldClients struct {
 	log *slog.Logger
 
-	mu      sync.Mutex
-	network clientNetwork
-	survey  func() map[ring.NodeID]wire.NodeStatus // asks all members; nil until the node can do that
-	count   int                                    // the partition count in the node's map
-	moving  bool                                   // keys may be moving
-	moved   bool                                   // the count has changed before
-	clients map[actors.NodeID]*oldClient
+	mu         sync.Mutex
+	network    clientNetwork
+	askMembers func() map[ring.NodeID]wire.NodeStatus // nil until the node can do that
+	count      int                                    // the partition count in the node's map
+	moving     bool                                   // keys may be moving
+	moved      bool                                   // the count has changed before
+	clients    map[actors.NodeID]*oldClient
 }
 
 // A clientNetwork is the part of the transport that oldClients uses.
@@ -71,10 +71,10 @@ func (o *oldClients) setMap(m ring.Map) {
 	o.moving = m.Resizing() && !m.ChangingRules() && (m.Resize.Epoch != 0 || m.Resize.Forced)
 }
 
-func (o *oldClients) setSurvey(survey func() map[ring.NodeID]wire.NodeStatus) {
+func (o *oldClients) setAskMembers(askMembers func() map[ring.NodeID]wire.NodeStatus) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.survey = survey
+	o.askMembers = askMembers
 }
 
 // report returns the [wire.NodeStatus.OldClients] and [wire.NodeStatus.StaleClients]. If there are too many stale
@@ -154,9 +154,9 @@ func (o *oldClients) judge(id actors.NodeID, needsCount bool) message.Outcome {
 		return message.Refused
 	case c.stage == notStaleElsewhere:
 		return message.Done
-	case c.stage == unchecked && o.survey != nil:
+	case c.stage == unchecked && o.askMembers != nil:
 		c.stage = checking
-		go o.check(id, c, o.survey)
+		go o.check(id, c, o.askMembers)
 	}
 	return message.Overloaded
 }
@@ -174,9 +174,9 @@ func (o *oldClients) add(id actors.NodeID) *oldClient {
 }
 
 // check asks the other nodes whether they have seen a client under another count.
-func (o *oldClients) check(id actors.NodeID, c *oldClient, survey func() map[ring.NodeID]wire.NodeStatus) {
+func (o *oldClients) check(id actors.NodeID, c *oldClient, askMembers func() map[ring.NodeID]wire.NodeStatus) {
 	stage := notStaleElsewhere
-	for _, answer := range survey() {
+	for _, answer := range askMembers() {
 		if slices.Contains(answer.StaleClients, uint64(id)) {
 			stage = staleElsewhere
 		}

@@ -22,7 +22,7 @@ func TestOldClientsAreRefusedOnlyWithAnOutdatedCount(t *testing.T) {
 	o.network = allConnected{}
 	early, late, current := actors.Ref{Node: actors.ClientBit | 1}, actors.Ref{Node: actors.ClientBit | 2}, actors.Ref{Node: wire.ClientID(3)}
 	stranger := actors.Ref{Node: actors.ClientBit | 4} // only another node has seen it before the change
-	o.setSurvey(func() map[ring.NodeID]wire.NodeStatus {
+	o.setAskMembers(func() map[ring.NodeID]wire.NodeStatus {
 		return map[ring.NodeID]wire.NodeStatus{2: {StaleClients: []uint64{uint64(stranger.Node)}}}
 	})
 	replica := actors.Ref{Node: 1, Name: message.PeerName(wire.Group(0))}

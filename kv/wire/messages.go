@@ -153,7 +153,7 @@ type NodeStatus struct {
 	Leaving bool
 	// Stuck reports that the disk is not responding. Meanwhile the node acknowledges nothing and falls behind.
 	Stuck bool
-	// Full reports that the node's keys and values have reached its memory limit, and that eviction cannot make room.
+	// Full reports that the node's keys and values have reached its memory limit, and that eviction cannot free memory.
 	Full bool
 	// Hearings describes the heartbeats from each other node, in the order of the map's members.
 	Hearings []Hearing

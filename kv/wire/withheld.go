@@ -5,7 +5,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Withheld describes the lost replicas that healing does not rebuild on one node, because the node lacks room.
+// Withheld describes the lost replicas that healing does not rebuild on one node, because the node lacks capacity.
 type Withheld struct {
 	Node       ring.NodeID
 	Partitions []int // in ascending order

@@ -2898,11 +2898,11 @@
 - id: CM01
   bug: a call times out while it waits for the memory of its reply
   package: kv/router
-  checks: [TestLongReplyWaitsForRoomAndKeepsItsPlace]
+  checks: [TestLongReplyWaitsForMemoryAndKeepsItsPlace]
 - id: CM02
   bug: a write without memory for its reply is sent in the batch of an earlier write
   package: kv/router
-  checks: [TestUnreservedWriteIsNotSentBeforeItHasRoom]
+  checks: [TestUnreservedWriteIsNotSentBeforeItHasMemory]
 - id: CM03
   bug: a command that can never fit is accepted
   package: kv/server/resp
@@ -2915,7 +2915,7 @@
 - id: CM05
   bug: later commands of a pipeline overtake a read that waits for memory
   package: kv/router
-  checks: [TestLongReplyWaitsForRoomAndKeepsItsPlace]
+  checks: [TestLongReplyWaitsForMemoryAndKeepsItsPlace]
 - id: CM06
   bug: a command takes its memory when its length is announced
   scenarios: [calm-features]
@@ -2974,11 +2974,11 @@
 - id: PA07
   bug: paused clients keep the memory that another client's pipeline needs
   package: kv/server/resp
-  checks: [TestPausedPipelineMakesRoomForAnother]
+  checks: [TestPausedPipelineFreesMemoryForAnother]
 - id: PA08
   bug: a burst closes a subscriber instead of the paused clients that fill the memory
   package: kv/server/resp
-  checks: [TestPausedClientsMakeRoomForABurstOfMessages]
+  checks: [TestPausedClientsFreeMemoryForABurstOfMessages]
 - id: FC01
   bug: a full node refuses the keys that move between its own partitions
   scenarios: [growing-full-memory]

@@ -49,7 +49,7 @@ var unscaled = map[string]string{
 		coordinator.keptOps coordinator.maxSlowShapes field.longBytes field.longItems table.fillBatch store.maxPrefetchedBytes store.keptBytes store.keptLocks
 		peer.maxReused journal.maxReusedBytes resp.maxPooled router.maxFreeBatches router.maxFreePartOps router.maxFreeParts
 		waitlist.keptKeys store.keptReplyBytes store.sharedBytes table.fewSlots table.leastMovedBytes table.sharedChunks
-		resp.pushOverhead resp.maxCrowdedRooms router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
+		resp.pushOverhead resp.maxCrowdedReads router.maxSharedReplyBytes peer.maxReaderLoads peer.mostRerunBytes`,
 	"it only affects logs and error texts": `
 		store.shown node.leastLostKeys resp.maxErrorCodes resp.maxShownBytes resp.maxSlowLogArgs resp.microseconds router.longest`,
 	"it only saves a check that the small limits of simulations need": `

@@ -35,7 +35,7 @@ func newConnectionPool(limit int) *connectionPool {
 // track is the ConnState hook of an [http.Server], which reports new connections from its accept loop.
 func (p *connectionPool) track(c net.Conn, state http.ConnState) {
 	if state == http.StateNew {
-		time.Sleep(p.timeUntilRoom())
+		time.Sleep(p.timeUntilEviction())
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,8 +56,8 @@ func (p *connectionPool) track(c net.Conn, state http.ConnState) {
 	}
 }
 
-// timeUntilRoom returns how long a new connection must wait before it may evict another.
-func (p *connectionPool) timeUntilRoom() time.Duration {
+// timeUntilEviction returns how long a new connection must wait before it may evict another.
+func (p *connectionPool) timeUntilEviction() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.order.Len() < p.limit {

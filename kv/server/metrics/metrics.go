@@ -166,7 +166,7 @@ var (
 		"returned to their list, or dropped because the key had another type.", "outcome")
 	lockAge        = newDesc("lock_age_seconds", "Age of the oldest lock in the partitions that this node leads.")
 	failures       = newDesc("redis_errors_total", "Number of CLUSTERDOWN, LOADING, MISCONF, OOM, OVERLOADED and UNKNOWN replies.", "code")
-	withheld       = newDesc("replicas_withheld", "Lost replicas that healing has no room for.")
+	withheld       = newDesc("replicas_withheld", "Lost replicas that healing has no capacity for.")
 	statusWarnings = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
 	unavailable    = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
 		"members report it.")

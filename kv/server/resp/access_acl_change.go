@@ -135,7 +135,7 @@ func (r *request) commitUsers(ctx context.Context, edit userEdit) (m ring.Map, p
 			return m, problem
 		}
 		change.ID, change.Base = rand.Uint64(), users.stored.Version
-		if problem := s.checkRoomForUsers(ctx, m, users, change); problem != "" {
+		if problem := s.checkSpaceForUsers(ctx, m, users, change); problem != "" {
 			return m, problem
 		}
 		m, err = s.config.Directory.Admin(ctx, directory.Command{Kind: directory.ChangeUsers, Users: change})

@@ -15,9 +15,9 @@ import (
 // to disable a user, to take a permission away, or to set a password.
 const revocationBytes = 256
 
-// checkRoomForUsers returns the error if there is no room for a change of users. The directory group does not wait for
+// checkSpaceForUsers returns the error if there is no disk space for a change of users. The directory group does not wait for
 // disk space, because a full cluster must still be able to add nodes. Changes are therefore checked before they are logged.
-func (s *Server) checkRoomForUsers(ctx context.Context, m ring.Map, users *userSet, change directory.UserChange) (problem string) {
+func (s *Server) checkSpaceForUsers(ctx context.Context, m ring.Map, users *userSet, change directory.UserChange) (problem string) {
 	if _, _, refusal := directory.ApplyUserChange(m, users.stored, change); refusal != nil && refusal.Code == directory.Rejected {
 		return "ERR " + refusal.Reason
 	}

@@ -18,7 +18,7 @@ import (
 
 const (
 	// newLeaderTime is how long commands are forwarded to a new leader before clients are sent there. Each node learns of a
-	// new leader within one survey by its client, which takes half of this time. Until then the new leader would send them
+	// new leader within one poll by its client, which takes half of this time. Until then the new leader would send them
 	// back, and libraries give up after a few redirects.
 	newLeaderTime = time.Second
 	// reconnectTime is how long commands are forwarded, in strict mode, to a new leader that has just returned. valkey-glide pauses for
@@ -66,7 +66,7 @@ func (c *conn) isExemptFromRedirect(spec *command) bool {
 }
 
 // AwaitRedirects delays a shutdown until cluster clients have had time to learn where this node's slots have gone. The caller has
-// transferred the node's leadership at least one survey ago, and reports whether that has moved any partition.
+// transferred the node's leadership at least one poll ago, and reports whether that has moved any partition.
 func (s *Server) AwaitRedirects(ctx context.Context, moved bool) {
 	if !s.config.StrictCluster && len(s.findClients((*conn).followsRedirects)) == 0 {
 		return

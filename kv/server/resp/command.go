@@ -103,8 +103,8 @@ func lookup(args [][]byte) *command { return lookupIn(byName, args) }
 
 // lookupIn is lookup in the index of one port.
 func lookupIn(index map[string]*command, args [][]byte) *command {
-	var room [2*parser.MaxCommandName + 1]byte
-	name, ok := appendLower(room[:0], args[0])
+	var buf [2*parser.MaxCommandName + 1]byte
+	name, ok := appendLower(buf[:0], args[0])
 	if !ok {
 		return nil
 	}

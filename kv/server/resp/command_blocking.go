@@ -112,7 +112,7 @@ func (r *request) chargeBlocked() {
 	case s.memory.pool.isExhausted() && !b.command.Is(redis.Write):
 		b.Results, b.Err = nil, &router.Error{Code: router.Overloaded, Err: errUnread}
 	case r.conn.account.overdraw(int64(bytes)):
-		r.room[final] += int64(bytes)
+		r.replyMemory[final] += int64(bytes)
 	}
 }
 

@@ -12,9 +12,9 @@ import (
 
 // offerRepeats counts the copies that follow a blocking command.
 func (c *conn) offerRepeats(b *blockedCall) {
-	var room [parser.MaxPeekedArgs][]byte
+	var scratch [parser.MaxPeekedArgs][]byte
 	for offset := 0; b.Repeats < c.server.sizes.maxRepeats; {
-		next, end := c.admitAhead(offset, room[:])
+		next, end := c.admitAhead(offset, scratch[:])
 		if end == 0 || !slices.EqualFunc(next.args, b.args, bytes.Equal) {
 			return
 		}

@@ -129,7 +129,7 @@ const (
 	notInMulti  = "ERR Command not allowed inside a transaction"
 )
 
-// maxTransactionOps leaves room for the [store.Begin].
+// maxTransactionOps leaves a slot for the [store.Begin].
 const maxTransactionOps = store.MaxLargeOps - 1
 
 var transactionTooLarge = fmt.Sprintf("ERR the transaction exceeds a limit: %d commands or keys, %d arguments, or %d MiB",

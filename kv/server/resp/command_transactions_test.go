@@ -276,7 +276,7 @@ func TestTransactionsOfOnePartitionHoldAllKeys(t *testing.T) {
 	}
 }
 
-// The limit reserves room for the one extra operation that makes the transaction atomic.
+// The limit reserves a slot for the one extra operation that makes the transaction atomic.
 func TestLongestTransaction(t *testing.T) {
 	s, _ := start(t, Config{})
 	for queued, want := range map[int]string{maxTransactionOps - 1: "", maxTransactionOps: transactionTooLarge} {

@@ -163,7 +163,7 @@ func (c *conn) end() {
 	c.replies.running.Wait()
 	c.queue.abandon()
 	c.replies.endDeliveries()
-	c.replies.abandonRooms()
+	c.replies.abandonWaits()
 	c.discardPushes()
 	c.replies.releaseBacklog()
 	c.permits.suspend()

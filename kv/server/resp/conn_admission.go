@@ -109,9 +109,9 @@ func (c *conn) admit(spec *command, args [][]byte) (_ admitted, ok bool) {
 }
 
 // admitAhead is [conn.admit] for the command that begins offset bytes into the unparsed input.
-// It returns where the command ends, or zero if it is incomplete, long or not admitted. The arguments use the memory of room.
-func (c *conn) admitAhead(offset int, room [][]byte) (next admitted, end int) {
-	args, end := c.parser.Peek(room[:0], offset)
+// It returns where the command ends, or zero if it is incomplete, long or not admitted. The arguments use the memory of scratch.
+func (c *conn) admitAhead(offset int, scratch [][]byte) (next admitted, end int) {
+	args, end := c.parser.Peek(scratch[:0], offset)
 	if end == 0 {
 		return admitted{}, 0
 	}

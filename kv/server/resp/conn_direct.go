@@ -23,8 +23,8 @@ import (
 type directReader struct {
 	partitions    int           // by which pending divides the slots; zero until the map is known
 	layout        ring.Layout   // when the commands arrived
-	*readRoom                   // nil between two batches
-	countedIn     *atomic.Int32 // the counter that includes the room, or nil
+	*readScratch                // nil between two batches
+	countedIn     *atomic.Int32 // the counter that includes the scratch space, or nil
 	confirmer     confirmer
 	combines      bool // a command may take along the commands that follow it
 	readsKeyspace bool // see conn_direct_keyspace.go
@@ -47,15 +47,16 @@ type directReader struct {
 	took     time.Duration // of the last read that was measured, which stands for the others
 }
 
-// A readRoom is the memory for direct reads. Connections take turns with a few rooms, which therefore stay in the CPU's cache.
-type readRoom struct {
+// A readScratch is the scratch space for direct reads. Connections take turns with a few of them, which therefore stay in the
+// CPU's cache.
+type readScratch struct {
 	read     router.DirectRead
 	commands []shortRead                                     // of read
 	args     [maxCombinedReads * parser.MaxPeekedArgs][]byte // of all commands but the first
 	out      reply.Writer
 }
 
-var readRooms = sync.Pool{New: func() any { return new(readRoom) }}
+var readScratchPool = sync.Pool{New: func() any { return new(readScratch) }}
 
 // A shortRead is one command of a direct read.
 type shortRead struct {
@@ -151,7 +152,7 @@ func (c *conn) readDirectly(cmd admitted) bool {
 		d.combines = false
 		return d.read.Combined && c.readDirectly(cmd)
 	}
-	if !c.hasRoomForDirectResults() {
+	if !c.hasMemoryForDirectResults() {
 		d.combines = false
 		return false
 	}
@@ -174,7 +175,7 @@ func (c *conn) beginDirectRead(partition int) bool {
 	if d.confirmer.isExpected() && !c.confirm(partition) {
 		return false
 	}
-	if d.readRoom == nil && !c.takeRoom() {
+	if d.readScratch == nil && !c.takeScratch() {
 		return false
 	}
 	d.commands, d.read.Ops, d.read.Session = d.commands[:0], d.read.Ops[:0], c.session
@@ -199,26 +200,26 @@ func (c *conn) endDirectRead() {
 	}
 }
 
-// maxCrowdedRooms limits the direct reads in progress while the server is crowded. Thousands of them could otherwise wait for
-// a busy replica, each with a room and a large stack.
-const maxCrowdedRooms = 64
+// maxCrowdedReads limits the direct reads in progress while the server is crowded. Thousands of them could otherwise wait for
+// a busy replica, each with scratch space and a large stack.
+const maxCrowdedReads = 64
 
-// takeRoom gives the connection a room, and reports false if there are too many.
-func (c *conn) takeRoom() bool {
+// takeScratch gives the connection scratch space, and reports false if too much of it is in use.
+func (c *conn) takeScratch() bool {
 	d, s := &c.direct, c.server
 	if s.memory.crowded.Load() {
-		if s.roomsInUse.Add(1) > maxCrowdedRooms {
-			s.roomsInUse.Add(-1)
+		if s.scratchInUse.Add(1) > maxCrowdedReads {
+			s.scratchInUse.Add(-1)
 			return false
 		}
-		d.countedIn = &s.roomsInUse
+		d.countedIn = &s.scratchInUse
 	}
-	d.readRoom = readRooms.Get().(*readRoom)
+	d.readScratch = readScratchPool.Get().(*readScratch)
 	return true
 }
 
-// hasRoomForDirectResults reports whether the results of a direct read could wait for a client that does not read them.
-func (c *conn) hasRoomForDirectResults() bool {
+// hasMemoryForDirectResults reports whether the results of a direct read could wait for a client that does not read them.
+func (c *conn) hasMemoryForDirectResults() bool {
 	if !c.server.memory.isScarce() {
 		return true
 	}
@@ -266,17 +267,17 @@ func (c *conn) addShortRead(cmd admitted) bool {
 // addFollowingReads adds the short reads at the start of the unparsed input, and returns where the last of them ends.
 func (c *conn) addFollowingReads() (end int) {
 	d := &c.direct
-	room := d.args[:]
+	scratch := d.args[:]
 	// CLIENT CACHING applies to one command.
 	for d.combines && !c.tracking.caching && len(d.commands) < maxCombinedReads {
-		next, nextEnd := c.admitAhead(end, room)
+		next, nextEnd := c.admitAhead(end, scratch)
 		if nextEnd == 0 || len(d.read.Ops)+len(next.args) > store.MaxShortOps {
 			break
 		}
 		if _, ok := c.locateShortRead(next); !ok || !c.addShortRead(next) {
 			break
 		}
-		room, end = room[len(next.args):], nextEnd
+		scratch, end = scratch[len(next.args):], nextEnd
 	}
 	return end
 }
@@ -306,12 +307,12 @@ func (c *conn) countDirectRead(cmd admitted) {
 	c.noteCommand(cmd.spec)
 }
 
-// release gives up the room, whose replies have been taken. It may refer to the arguments and values of short reads
+// release gives up the scratch space, whose replies have been taken. It may refer to the arguments and values of short reads
 // until it is used again, or the pool drops it.
 func (d *directReader) release() {
-	if d.readRoom != nil {
-		readRooms.Put(d.readRoom)
-		d.readRoom = nil
+	if d.readScratch != nil {
+		readScratchPool.Put(d.readScratch)
+		d.readScratch = nil
 	}
 	if d.countedIn != nil {
 		d.countedIn.Add(-1)

@@ -62,7 +62,7 @@ func (c *conn) confirm(partition int) bool {
 	}
 	f.cancel()
 	f.own.Partitions, f.own.Ordered = c.partitionsAhead(append(f.own.Partitions[:0], partition)), c.ordered
-	if len(c.pipeline.requests) > 0 || c.direct.count == 0 { // replies can wait, but neither calls nor an empty room should
+	if len(c.pipeline.requests) > 0 || c.direct.count == 0 { // replies can wait, but neither calls nor unused scratch space should
 		c.submit()
 	}
 	began := c.server.uptime()
@@ -82,11 +82,11 @@ func (c *conn) confirm(partition int) bool {
 
 // partitionsAhead adds the partitions of the short reads at the start of the unparsed input to a set.
 func (c *conn) partitionsAhead(partitions []int) []int {
-	var room [parser.MaxPeekedArgs][]byte
+	var scratch [parser.MaxPeekedArgs][]byte
 	limit := c.server.config.Scale.Count(maxConfirmedAhead)
 	for n, end := 0, 0; n < limit && len(partitions) < c.direct.layout.Span(); n++ {
 		var next admitted
-		next, end = c.admitAhead(end, room[:])
+		next, end = c.admitAhead(end, scratch[:])
 		if end == 0 {
 			break
 		}

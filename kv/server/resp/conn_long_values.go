@@ -57,7 +57,7 @@ func (s *Server) partBytes() int64 {
 
 // readLongValue returns a range of the value, after the header of a reply with size bytes unless that was sent already.
 func (w *replyWriter) readLongValue(r *request, from, to, size int64) ([]byte, error) {
-	w.account.releaseAll(&r.room)
+	w.account.releaseAll(&r.replyMemory)
 	partBytes := w.server.partBytes()
 	if failure := w.reserveReply(r, to-from); failure != nil {
 		return nil, failure

@@ -164,7 +164,7 @@ func (c *conn) waitUntil(count, bytes int, forWindow bool) {
 		if isCounted {
 			c.server.beginWait(waits.ConnectionWindow)
 		}
-		done = q.awaitRoom(count, bytes)
+		done = q.awaitCapacity(count, bytes)
 		if isCounted {
 			c.server.endWait(waits.ConnectionWindow)
 		}

@@ -18,15 +18,15 @@ type queue struct {
 	// belong to the reader.
 	pushedCount, pushedBytes int
 
-	mu          sync.Mutex
-	room        sync.Cond // for the reader
-	waiting     []*request
-	count       int  // the weight of all unanswered requests, including those that the writer holds
-	bytes       int  // the size of their arguments, including requests that are about to be pushed
-	pooledBytes int  // the pending memory that the connection holds for the part of bytes beyond its own bytes
-	interrupted bool // see interruptReader
-	idle        bool // the writer found nothing and sleeps
-	closed      bool // nothing more will be pushed
+	mu            sync.Mutex
+	capacityFreed sync.Cond // for the reader
+	waiting       []*request
+	count         int  // the weight of all unanswered requests, including those that the writer holds
+	bytes         int  // the size of their arguments, including requests that are about to be pushed
+	pooledBytes   int  // the pending memory that the connection holds for the part of bytes beyond its own bytes
+	interrupted   bool // see interruptReader
+	idle          bool // the writer found nothing and sleeps
+	closed        bool // nothing more will be pushed
 
 	broken    atomic.Bool   // no reply will be written any more
 	abandoned chan struct{} // closed when broken is set
@@ -36,7 +36,7 @@ type queue struct {
 	parked  atomic.Bool // the writer has no goroutine, and gets a new one when it is woken
 	pushes  pushQueue   // the writer is also woken for these
 
-	// stuckTimer calls [replyWriter.handOver] repeatedly while the reader waits for room, since the writer may wait for the
+	// stuckTimer calls [replyWriter.handOver] repeatedly while the reader waits for capacity, since the writer may wait for the
 	// client, and the client for the reader.
 	stuckChecks atomic.Int32
 	stuckTimer  *time.Timer
@@ -47,7 +47,7 @@ func (q *queue) init(s *Server) {
 	q.maxCount, q.maxBytes = s.config.MaxInFlight, s.config.MaxInFlightBytes
 	q.server = s
 	q.abandoned = make(chan struct{})
-	q.room.L = &q.mu
+	q.capacityFreed.L = &q.mu
 	q.wake = make(chan struct{}, 1)
 }
 
@@ -139,9 +139,9 @@ func (q *queue) holdsAtMost(count, bytes int) bool {
 	return q.count <= count && q.bytes <= bytes
 }
 
-// awaitRoom waits until at most the given weight and bytes are in flight, or the connection is broken. It reports false if it was
+// awaitCapacity waits until at most the given weight and bytes are in flight, or the connection is broken. It reports false if it was
 // interrupted first.
-func (q *queue) awaitRoom(count, bytes int) bool {
+func (q *queue) awaitCapacity(count, bytes int) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for !q.broken.Load() && (q.count > count || q.bytes > bytes) {
@@ -149,17 +149,17 @@ func (q *queue) awaitRoom(count, bytes int) bool {
 			q.interrupted = false
 			return false
 		}
-		q.room.Wait()
+		q.capacityFreed.Wait()
 	}
 	return true
 }
 
-// interruptReader makes a reader that waits for room look at the writer again. Any goroutine may call it.
+// interruptReader makes a reader that waits for capacity look at the writer again. Any goroutine may call it.
 func (q *queue) interruptReader() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.interrupted = true
-	q.room.Signal()
+	q.capacityFreed.Signal()
 }
 
 func (q *queue) startStuckTimer() {
@@ -274,7 +274,7 @@ func (q *queue) answered(count, bytes int) {
 	q.bytes -= bytes
 	q.releaseExcess()
 	if q.count <= q.maxCount/2 && q.bytes <= q.maxBytes/2 {
-		q.room.Signal()
+		q.capacityFreed.Signal()
 	}
 }
 
@@ -313,6 +313,6 @@ func (q *queue) abandon() {
 		close(q.abandoned)
 	}
 	q.mu.Unlock()
-	q.room.Signal()
+	q.capacityFreed.Signal()
 	q.wakeWriter()
 }

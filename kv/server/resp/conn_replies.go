@@ -36,7 +36,7 @@ type replyWriter struct {
 	// These fields belong to the goroutine that encodes.
 	taken          []*request // from the queue
 	next           int        // the index in taken of the first unanswered request
-	claim          *claim     // for that request's reply, or nil: see makeRoom
+	claim          *claim     // for that request's reply, or nil: see provideMemory
 	claimWaits     bool       // the claim was not served at once
 	streamedBytes  int64      // how much of that reply was sent already: see encodeLongValue
 	encoder        reply.Writer
@@ -139,7 +139,7 @@ func (w *replyWriter) answer() (parks bool) {
 // encodeReplies answers commands until there is enough to send, or until it would have to wait for the next result. It
 // reports false after the last reply of the connection.
 func (w *replyWriter) encodeReplies() (out output, more bool) {
-	if w.parks = w.claim != nil && !w.makeRoom(w.taken[w.next]); w.parks {
+	if w.parks = w.claim != nil && !w.provideMemory(w.taken[w.next]); w.parks {
 		return output{}, false
 	}
 	hits, misses, pushes := 0, 0, &w.queue.pushes
@@ -177,11 +177,11 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 			if w.parks = !w.queue.waitFor(r); w.parks || w.queue.broken.Load() {
 				return output{}, false
 			}
-			if !r.ready() && r.mustDivide.Swap(false) { // see abandonRoom
+			if !r.ready() && r.mustDivide.Swap(false) { // see abandonWait
 				w.divideSeries(r)
 				continue
 			}
-			if w.parks = r.lackingBytes.Load() > 0 && !r.ready() && !w.makeRoom(r); w.parks {
+			if w.parks = r.lackingBytes.Load() > 0 && !r.ready() && !w.provideMemory(r); w.parks {
 				return output{}, false
 			}
 			continue
@@ -206,8 +206,8 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		begin := len(w.encoder.Buf)
 		if long {
 			if !w.encodeLongValue(r) {
-				out.memory.add(&r.room)
-				r.room, more = amounts{}, !w.queue.broken.Load()
+				out.memory.add(&r.replyMemory)
+				r.replyMemory, more = amounts{}, !w.queue.broken.Load()
 				break
 			}
 			if w.streamedBytes > 0 {
@@ -232,7 +232,7 @@ func (w *replyWriter) encodeReplies() (out output, more bool) {
 		out.commands += r.commands()
 		out.weight += r.weight
 		out.bytes += r.bytes
-		out.memory.add(&r.room)
+		out.memory.add(&r.replyMemory)
 		out.memory[final] += int64(r.commandBytes)
 		if r.closeAfter {
 			w.closeAfter, more = true, false
@@ -282,7 +282,7 @@ func (s *Server) countLookups(hits, misses int) {
 	}
 }
 
-// send writes an output, which makes room for more commands.
+// send writes an output, which lets the connection read more commands.
 func (w *replyWriter) send(out output) sendResult {
 	if w.backlog.active.Load() {
 		if result, kept := w.keep(out); kept {

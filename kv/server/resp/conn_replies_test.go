@@ -332,9 +332,9 @@ func TestClientThatReadsNoRepliesIsHeldBack(t *testing.T) {
 
 func TestValueBeyondTheBudgetIsSentInParts(t *testing.T) {
 	backend := newFakeAt(store.TypesLevel)
-	_, roomy := start(t, Config{Store: backend})
+	_, unlimited := start(t, Config{Store: backend})
 	value := longValue(9 << 20)
-	grow(t.Context(), t, goRedis(t, roomy, 2), "long", value)
+	grow(t.Context(), t, goRedis(t, unlimited, 2), "long", value)
 	s, address := start(t, Config{Store: backend, MemoryBudget: tinyBudget})
 	var most int64
 	ranges, changesAt := 0, 0

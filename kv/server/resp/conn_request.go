@@ -28,7 +28,7 @@ type request struct {
 	timing      timing
 
 	lackingBytes atomic.Int64 // unless zero, its call waits for this much memory: see memory_replies.go
-	room         amounts      // the memory for its reply
+	replyMemory  amounts      // what it has reserved for its reply
 	commandBytes int          // the final memory that it holds for its command
 	mustDivide   atomic.Bool  // its call is a series of reads that waits for [replyWriter.divideSeries]
 	resumed      bool         // the router may refer to its call even after that is done
@@ -82,7 +82,7 @@ var requestPool sync.Pool
 func newPooledRequest() *request {
 	r := new(request)
 	r.timing.args = r.timing.fewArgs[:0]
-	r.onLack = r.needsRoom
+	r.onLack = r.needsMemory
 	r.onDone = func(call *router.Call) {
 		if r.untilLogged.Load() > 0 && r.untilLogged.Add(-1) == 0 {
 			r.logFlushes()
@@ -231,7 +231,7 @@ func (r *request) encodeReply(w *reply.Writer) {
 	if r.split && r.blocked == nil {
 		r.joinResults()
 	}
-	if r.room != (amounts{}) && w.Sharing != nil {
+	if r.replyMemory != (amounts{}) && w.Sharing != nil {
 		w.Buf = field.GrowLong(w.Buf, r.copiedBytes(w.Sharing.MinBytes), nil)
 	}
 	r.render(w, r)

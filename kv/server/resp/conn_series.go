@@ -47,7 +47,7 @@ func newSeries() *series {
 	return s
 }
 
-// isShortWrite reports whether a command of the table is worth trying in a series. [series.suits] decides.
+// isShortWrite reports whether a command of the table is worth trying in a series. [series.accepts] decides.
 func isShortWrite(c *redis.Command) bool {
 	hasOneKey := c.Keys.First == 1 && c.Keys.Last == 1 && !c.Publishes()
 	return c.Is(redis.Write) && (c.Is(redis.Typed) || (c.Is(redis.Short) && hasOneKey))
@@ -64,8 +64,8 @@ func (c *conn) extendSeries(cmd admitted) bool {
 	if s.reads { // it may yet need a request of its own
 		bytes += z.requestBytes + s.replyBytes
 	}
-	hasRoom := len(s.ops) < z.maxSeriesOps && r.bytes+bytes <= z.maxSeriesBytes
-	if !hasRoom || c.runsAlone(cmd.spec, cmd.args) || !c.sharesDestination(r, cmd) || !s.add(r, cmd) {
+	withinLimits := len(s.ops) < z.maxSeriesOps && r.bytes+bytes <= z.maxSeriesBytes
+	if !withinLimits || c.runsAlone(cmd.spec, cmd.args) || !c.sharesDestination(r, cmd) || !s.add(r, cmd) {
 		return false
 	}
 	c.showToMonitors(cmd.spec, cmd.args)
@@ -103,7 +103,7 @@ func (c *conn) openSeries(next *command) *request {
 	if s.reads {
 		s.replyBytes = r.call.ReplyBytes
 	}
-	if !s.suits(r.call.Ops) {
+	if !s.accepts(r.call.Ops) {
 		s.recycle()
 		return nil
 	}
@@ -144,7 +144,7 @@ func (c *conn) sharesDestination(r *request, cmd admitted) bool {
 	return (slot == r.slot || samePartition) && c.redirect(slot, cmd.spec) == ""
 }
 
-// add translates a command and appends it, unless it does not suit the series.
+// add translates a command and appends it, if the series accepts it.
 func (s *series) add(first *request, cmd admitted) bool {
 	s.ops = slices.Grow(s.ops, 1)
 	s.commands = append(s.commands, seriesCommand{spec: cmd.spec})
@@ -152,7 +152,7 @@ func (s *series) add(first *request, cmd admitted) bool {
 	t.Ops = s.ops[len(s.ops):]
 	problem := t.Translate(&cmd.spec.Command, cmd.args, first.out.RESP3)
 	store.SetDB(t.Ops, first.db)
-	if problem != "" || !s.suits(t.Ops) {
+	if problem != "" || !s.accepts(t.Ops) {
 		s.commands = s.commands[:len(s.commands)-1]
 		return false
 	}
@@ -160,9 +160,9 @@ func (s *series) add(first *request, cmd admitted) bool {
 	return true
 }
 
-// suits reports whether a command is one operation that the router accepts in a series. Its feature level must not be too high,
+// accepts reports whether a command is one operation that the router accepts in a series. Its feature level must not be too high,
 // because the other commands would wait with it.
-func (s *series) suits(ops []store.Op) bool {
+func (s *series) accepts(ops []store.Op) bool {
 	isPremature := s.level < store.Level && store.Command{Ops: ops}.Level() > max(s.level, store.FirstLevel)
 	switch {
 	case len(ops) != 1 || isPremature:

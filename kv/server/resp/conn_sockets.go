@@ -114,7 +114,7 @@ func (q *receiveQueue) isHeld() bool { return q.isUsual && q.limit != 0 }
 //
 // The kernel may offer a slightly larger window than the queue holds. A fixed queue would drop the last packets throughout the
 // wait, and the client would then back off for so long that it counts as slow. So the kernel may resize the queue meanwhile.
-// Without reads, it only makes room for the window that it has offered.
+// Without reads, it only provides memory for the window that it has offered.
 func (c *conn) pauseReading() {
 	c.server.memory.sockets.waitingReaders.Add(1)
 	if c.receiving.isHeld() {

@@ -13,10 +13,10 @@ type account struct {
 	keptBytes atomic.Int64 // see keep
 
 	// These are guarded by the pool's lock.
-	held, laneHeld amounts
-	claims         []*claim      // at most one of the reader and one of the writer
-	pendingSince   time.Duration // the server's uptime when it last began to hold pending memory
-	closed         bool
+	held, sidePoolHeld amounts
+	claims             []*claim      // at most one of the reader and one of the writer
+	pendingSince       time.Duration // the server's uptime when it last began to hold pending memory
+	closed             bool
 }
 
 // holds returns the memory that the connection holds, apart from its pushes and from what it keeps.
@@ -24,7 +24,7 @@ func (a *account) holds() amounts {
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
 	held := a.held
-	held.add(&a.laneHeld)
+	held.add(&a.sidePoolHeld)
 	return held
 }
 
@@ -47,7 +47,7 @@ func (a *account) try(u use, bytes, leave int64) bool {
 	p := a.pool
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.waiters.Load() > 0 || p.free()-bytes < leave || (u == pending && bytes > p.pendingRoom()) {
+	if p.waiters.Load() > 0 || p.free()-bytes < leave || (u == pending && bytes > p.pendingLeft()) {
 		return false
 	}
 	return a.take(u, bytes)
@@ -74,7 +74,7 @@ func (a *account) tryAhead(bytes int64) bool {
 // noteDenial is called when a connection waits for its own replies instead of taking some bytes. If the pool is the reason and the
 // client is not slow, that counts as a shortage.
 func (a *account) noteDenial(bytes int64) {
-	if p := a.pool; !a.isSlow() && (p.isScarce() || bytes > min(p.free(), p.pendingRoom())) {
+	if p := a.pool; !a.isSlow() && (p.isScarce() || bytes > min(p.free(), p.pendingLeft())) {
 		p.deniedBytes.Store(bytes)
 	}
 }
@@ -91,7 +91,7 @@ func (a *account) take(u use, bytes int64) bool {
 	if a.closed {
 		return false
 	}
-	if u == pending && a.held[pending]+a.laneHeld[pending] == 0 {
+	if u == pending && a.held[pending]+a.sidePoolHeld[pending] == 0 {
 		a.pendingSince = a.server.uptime()
 	}
 	a.pool.charge(a, u, bytes)
@@ -114,7 +114,7 @@ func (a *account) claim(d demand, wake func()) *claim {
 	c := &claim{account: a, use: d.use, bytes: d.bytes, isSmall: p.isSmall(d.whole), since: now, wake: wake}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a.held[pending]+a.laneHeld[pending] == 0 {
+	if a.held[pending]+a.sidePoolHeld[pending] == 0 {
 		a.pendingSince = now
 	}
 	if !d.urgent {
@@ -125,7 +125,7 @@ func (a *account) claim(d demand, wake func()) *claim {
 	return c
 }
 
-// settle withdraws a claim that still waits, and reports whether the connection has got its bytes.
+// settle cancels a claim that still waits, and reports whether the connection has got its bytes.
 func (a *account) settle(c *claim) bool {
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
@@ -150,11 +150,11 @@ func (a *account) release(u use, bytes int64) {
 
 // giveBack is release for a caller that holds the pool's lock.
 func (a *account) giveBack(u use, bytes int64) {
-	p, toLane := a.pool, min(bytes, a.laneHeld[u])
-	a.laneHeld[u] -= toLane
-	p.laneHeld[u] -= toLane
-	p.charge(a, u, toLane-bytes)
-	a.pace.noteReturn(bytes, a.held.sum()+a.laneHeld.sum())
+	p, toSidePool := a.pool, min(bytes, a.sidePoolHeld[u])
+	a.sidePoolHeld[u] -= toSidePool
+	p.sidePoolHeld[u] -= toSidePool
+	p.charge(a, u, toSidePool-bytes)
+	a.pace.noteReturn(bytes, a.held.sum()+a.sidePoolHeld.sum())
 	if p.waiters.Load() > 0 {
 		p.grant()
 	}
@@ -168,7 +168,7 @@ func (a *account) releaseAll(h *amounts) {
 	*h = amounts{}
 }
 
-// keep takes memory for something that may last as long as the connection, and reports whether there was room. It never
+// keep takes memory for something that may last as long as the connection, and reports whether there was enough. It never
 // waits, because such memory may never return.
 func (a *account) keep(bytes int) bool {
 	n, limit := int64(bytes), int64(a.server.memory.Kept)
@@ -198,7 +198,7 @@ func (a *account) close() {
 	a.pool.mu.Lock()
 	defer a.pool.mu.Unlock()
 	for u := range uses {
-		a.giveBack(u, a.held[u]+a.laneHeld[u])
+		a.giveBack(u, a.held[u]+a.sidePoolHeld[u])
 	}
 	a.closed = true
 }

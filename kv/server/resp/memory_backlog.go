@@ -15,7 +15,7 @@ import (
 // client waits for the server to read, and the server waits for the client. To break this deadlock, the server buffers
 // the replies and continues to run commands:
 //
-//  1. The connection's reader waits for room in its queue, whose timer calls handOver.
+//  1. The connection's reader waits for capacity in its queue, whose timer calls handOver.
 //  2. If a write is stuck, handOver starts another goroutine, which encodes replies and adds them to the backlog with
 //     keep.
 //  3. When the stuck write ends, its goroutine sends the backlog. Once the backlog is empty, that goroutine exits and
@@ -27,9 +27,9 @@ import (
 // A connection whose client keeps up with its replies does not use its backlog.
 type backlog struct {
 	active atomic.Bool   // a goroutine is sending the backlog
-	full   atomic.Bool   // a reply waits for room in it
+	full   atomic.Bool   // a reply waits for space in it
 	credit atomic.Int64  // the bytes that have arrived since it became active, less the replies that it has taken for them
-	space  chan struct{} // signals that there may be room
+	space  chan struct{} // signals that there may be space
 
 	mu      sync.Mutex
 	buffers []unsent
@@ -187,7 +187,7 @@ func (w *replyWriter) keep(out output) (result sendResult, kept bool) {
 	return sent, true
 }
 
-// appendToLast adds bytes to the last buffer, if there is room in it.
+// appendToLast adds bytes to the last buffer, if they fit.
 func (b *backlog) appendToLast(bytes []byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -274,7 +274,7 @@ func (w *replyWriter) releaseUnread(bytes int64) {
 	w.backlog.signal()
 }
 
-// signal wakes a goroutine that waits for room in the backlog.
+// signal wakes a goroutine that waits for space in the backlog.
 func (b *backlog) signal() {
 	if !b.active.Load() {
 		return
@@ -316,7 +316,7 @@ func (w *replyWriter) overflow() {
 	}
 }
 
-// noteInput gives a client that has sent some bytes more room for its unread replies.
+// noteInput gives a client that has sent some bytes more memory for its unread replies.
 func (w *replyWriter) noteInput(bytes int) {
 	if w.backlog.active.Load() {
 		w.backlog.credit.Add(int64(bytes))

@@ -189,7 +189,7 @@ func (t *costs) hold(r *request, bytes int, dispensable bool) bool {
 		return false
 	}
 	if a.overdraw(int64(bytes)) {
-		r.room[final] += int64(bytes)
+		r.replyMemory[final] += int64(bytes)
 	}
 	r.resultBytes += bytes
 	t.add(bytes)

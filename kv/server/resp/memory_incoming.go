@@ -42,10 +42,10 @@ func (c *conn) reserveInput() {
 }
 
 // prefersWholeCommand reports whether the size of the command is known, and the needed bytes would exceed the pending limit. The
-// finisher does not need to change over, and might find no room to hold both kinds of memory.
+// finisher does not need to change over, and might be unable to hold both kinds of memory.
 func (c *conn) prefersWholeCommand(needed int) bool {
 	isKnown := c.tx == nil && c.parser.InLastArgument()
-	return isKnown && int64(needed-c.incoming.bytes) > c.account.pool.pendingRoom() && !c.account.isFinisher()
+	return isKnown && int64(needed-c.incoming.bytes) > c.account.pool.pendingLeft() && !c.account.isFinisher()
 }
 
 // reserveWholeCommand exchanges the pending memory of a command for final memory, and reports whether it has.

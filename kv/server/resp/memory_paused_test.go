@@ -215,7 +215,7 @@ func TestMessageInAStuckWriteKeepsItsMemory(t *testing.T) {
 	})
 }
 
-// The fast client finds no room to run ahead, although the paused client holds only a small part of the pending limit.
+// The fast client finds no memory to run ahead, although the paused client holds only a small part of the pending limit.
 func TestPipelineThatFillsTheMemoryByItselfClosesNobody(t *testing.T) {
 	inVirtualTime(t, Config{MemoryBudget: tinyBudget}, func(t *testing.T, s *Server, _ *scriptedHub) {
 		paused, limit := pipeTo(s), s.memory.pool.pendingLimit()
@@ -230,7 +230,7 @@ func TestPipelineThatFillsTheMemoryByItselfClosesNobody(t *testing.T) {
 	})
 }
 
-func TestPausedClientsMakeRoomForAPipeline(t *testing.T) {
+func TestPausedClientsFreeMemoryForAPipeline(t *testing.T) {
 	inVirtualTime(t, Config{MemoryBudget: tinyBudget}, func(t *testing.T, s *Server, hub *scriptedHub) {
 		fillWithPausedSubscribers(t, s, hub)
 		c, count := pipeTo(s), s.memory.Pool/4/len("PING\r\n")
@@ -245,8 +245,8 @@ func TestPausedClientsMakeRoomForAPipeline(t *testing.T) {
 	})
 }
 
-// The pool has room, but the unread replies of both clients exceed their limit.
-func TestPausedPipelineMakesRoomForAnother(t *testing.T) {
+// The pool has free memory, but the unread replies of both clients exceed their limit.
+func TestPausedPipelineFreesMemoryForAnother(t *testing.T) {
 	const limit = 1 << 20
 	inVirtualTime(t, Config{MemoryBudget: tinyBudget, MaxTotalUnreadBytes: limit}, func(t *testing.T, s *Server, _ *scriptedHub) {
 		m, echo := &model{T: t, server: s}, strings.Repeat("e", 1000)
@@ -266,7 +266,7 @@ func TestPausedPipelineMakesRoomForAnother(t *testing.T) {
 	})
 }
 
-func TestPausedClientsMakeRoomForABurstOfMessages(t *testing.T) {
+func TestPausedClientsFreeMemoryForABurstOfMessages(t *testing.T) {
 	inVirtualTime(t, Config{MemoryBudget: tinyBudget}, func(t *testing.T, s *Server, hub *scriptedHub) {
 		const burst = 8
 		paused := fillWithPausedSubscribers(t, s, hub)
@@ -279,8 +279,8 @@ func TestPausedClientsMakeRoomForABurstOfMessages(t *testing.T) {
 	})
 }
 
-// The pool has room, but the messages of all clients exceed their limit.
-func TestPausedClientsMakeRoomForASubscriberThatKeepsUp(t *testing.T) {
+// The pool has free memory, but the messages of all clients exceed their limit.
+func TestPausedClientsFreeMemoryForASubscriberThatKeepsUp(t *testing.T) {
 	inVirtualTime(t, Config{MemoryBudget: 512 << 20, MaxTotalUnreadBytes: 16 << 20}, func(t *testing.T, s *Server, hub *scriptedHub) {
 		const behind, length = 3, 1 << 20
 		subscriberOf(t, s)

@@ -12,29 +12,30 @@ import (
 
 // A pool is the memory that connections share for commands and replies. Three rules make every wait for it end:
 //
-//  1. Pending memory is granted only while all other connections together leave room for the largest command. So one connection
+//  1. Pending memory is granted only while all other connections together leave enough for the largest command. So one connection
 //     can always finish, and then returns what it holds.
 //  2. Claims are served in the order in which their commands began, so small commands cannot starve a large command.
-//  3. A small claim that would have to wait takes its memory from a lane instead, so large commands cannot delay a small command.
+//  3. A small claim that would have to wait takes its memory from a side pool instead, so large commands cannot delay a small
+//     command. There is one side pool for each use.
 //
 // A client can still keep memory by being slow. memory_slow_clients.go takes that memory back when the pool is short of it.
 type pool struct {
-	size      int64 // without the lanes
-	laneBytes int64 // of each lane
-	reserve   int64 // the most pending memory that one connection needs
-	scale     scale.Percent
+	size          int64 // without the side pools
+	sidePoolBytes int64 // of each side pool
+	reserve       int64 // the most pending memory that one connection needs
+	scale         scale.Percent
 
 	keptBytes   atomic.Int64       // what connections keep: see [account.keep]
 	pushBytes   atomic.Int64       // the total of all push queues
 	deniedBytes atomic.Int64       // of the latest denial: see [account.noteDenial]
-	held        [uses]atomic.Int64 // by all accounts, without the lanes; written under the lock
+	held        [uses]atomic.Int64 // by all accounts, without the side pools; written under the lock
 	waiters     atomic.Int32       // written under the lock
 
 	mu           sync.Mutex
-	laneHeld     amounts
+	sidePoolHeld amounts
 	small, large [uses]line
 	finisher     *account // the last to get pending memory while the pending limit was exceeded, or nil
-	grants       uint64   // counts the claims that were served, except from a lane
+	grants       uint64   // counts the claims that were served, except from a side pool
 }
 
 // A use says whether memory returns by itself.
@@ -66,7 +67,7 @@ type claim struct {
 	account *account
 	use     use
 	bytes   int64
-	isSmall bool          // its whole command or reply suits a lane
+	isSmall bool          // its whole command or reply may use a side pool
 	rank    time.Duration // the lowest is served first
 	since   time.Duration // the server's uptime when it began
 	wake    func()        // is called when the pool ends the wait, and must not block
@@ -95,8 +96,8 @@ func earlier(a, b *claim) *claim {
 }
 
 func (p *pool) init(size, commandBytes int, s scale.Percent) {
-	p.laneBytes, p.scale = int64(s.Bytes(size/40)), s
-	p.size = int64(size) - int64(uses)*p.laneBytes
+	p.sidePoolBytes, p.scale = int64(s.Bytes(size/40)), s
+	p.size = int64(size) - int64(uses)*p.sidePoolBytes
 	p.reserve = int64(commandBytes + commandBytes/6) // a command in flight has an overhead
 }
 
@@ -110,20 +111,20 @@ func (p *pool) free() int64 {
 
 // pendingLimit returns how much pending memory all connections but one may hold.
 func (p *pool) pendingLimit() int64 {
-	return max(int64(p.scale.Bytes(int(p.usable()-p.reserve))), 3*p.laneBytes)
+	return max(int64(p.scale.Bytes(int(p.usable()-p.reserve))), 3*p.sidePoolBytes)
 }
 
-// pendingRoom returns how much pending memory is left below the limit.
-func (p *pool) pendingRoom() int64 { return p.pendingLimit() - p.held[pending].Load() }
+// pendingLeft returns how much pending memory is left below the limit.
+func (p *pool) pendingLeft() int64 { return p.pendingLimit() - p.held[pending].Load() }
 
 // plentifulBytes returns how much must stay free when memory is taken that a connection could do without.
 func (p *pool) plentifulBytes() int64 { return p.size * 7 / 8 }
 
-// isSmall reports whether a command or reply of some bytes suits a lane.
-func (p *pool) isSmall(bytes int64) bool { return bytes <= p.laneBytes/4 }
+// isSmall reports whether a command or reply of some bytes may use a side pool.
+func (p *pool) isSmall(bytes int64) bool { return bytes <= p.sidePoolBytes/4 }
 
 // isScarce reports whether anybody waits, or pending memory is nearly used up.
-func (p *pool) isScarce() bool { return p.waiters.Load() > 0 || p.pendingRoom() < p.laneBytes }
+func (p *pool) isScarce() bool { return p.waiters.Load() > 0 || p.pendingLeft() < p.sidePoolBytes }
 
 // isExhausted reports whether replies and pushes, which cannot wait, have overdrawn the pool as far as they may.
 func (p *pool) isExhausted() bool { return p.free() < -p.size/5 }
@@ -132,7 +133,7 @@ func (p *pool) isExhausted() bool { return p.free() < -p.size/5 }
 func (p *pool) heldBytes() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.held[pending].Load() + p.held[final].Load() + p.laneHeld.sum() + p.pushBytes.Load()
+	return p.held[pending].Load() + p.held[final].Load() + p.sidePoolHeld.sum() + p.pushBytes.Load()
 }
 
 // shortage returns how much memory has been lacking since the last call.
@@ -187,12 +188,12 @@ func (p *pool) lineOf(c *claim) *line {
 	return &p.large[c.use]
 }
 
-// isHopeless reports whether what connections keep leaves no room for a claim.
+// isHopeless reports whether what connections keep leaves too little for a claim.
 func (p *pool) isHopeless(c *claim) bool {
 	if c.use == pending {
 		return c.account.held[pending]+c.bytes > p.usable()-p.pendingLimit()
 	}
-	return c.account.held[pending]+c.bytes > p.usable()-p.laneBytes
+	return c.account.held[pending]+c.bytes > p.usable()-p.sidePoolBytes
 }
 
 // join adds a claim to its line, and serves it if it can.
@@ -227,16 +228,16 @@ func (p *pool) end(c *claim, granted bool) {
 func (p *pool) grant() {
 	for c := p.next(); c != nil; c = p.next() {
 		p.charge(c.account, c.use, c.bytes)
-		if c.use == pending && p.pendingRoom() < 0 {
+		if c.use == pending && p.pendingLeft() < 0 {
 			p.finisher = c.account
 		}
 		p.grants++
 		p.end(c, true)
 	}
 	for u := range uses {
-		for c := p.small[u].first(); c != nil && p.laneHeld[u]+c.bytes <= p.laneBytes; c = p.small[u].first() {
-			p.laneHeld[u] += c.bytes
-			c.account.laneHeld[u] += c.bytes
+		for c := p.small[u].first(); c != nil && p.sidePoolHeld[u]+c.bytes <= p.sidePoolBytes; c = p.small[u].first() {
+			p.sidePoolHeld[u] += c.bytes
+			c.account.sidePoolHeld[u] += c.bytes
 			p.end(c, true)
 		}
 	}
@@ -267,17 +268,17 @@ func (p *pool) next() *claim {
 	return nil
 }
 
-// couldFinish reports whether the pending memory of all others leaves an account room for the largest command. The limit falls
+// couldFinish reports whether the pending memory of all others leaves an account enough for the largest command. The limit falls
 // when connections are added, so there may be no such account. The first to ask then becomes the finisher.
 func (p *pool) couldFinish(a *account) bool {
-	return p.pendingRoom()+a.held[pending] >= 0 || p.finisher == nil || p.finisher == a
+	return p.pendingLeft()+a.held[pending] >= 0 || p.finisher == nil || p.finisher == a
 }
 
 // charge adds bytes to an account, or removes them if they are negative.
 func (p *pool) charge(a *account, u use, bytes int64) {
 	a.held[u] += bytes
 	p.held[u].Add(bytes)
-	if f := p.finisher; f != nil && (f.held[pending] == 0 || p.pendingRoom() >= 0) {
+	if f := p.finisher; f != nil && (f.held[pending] == 0 || p.pendingLeft() >= 0) {
 		p.finisher = nil
 	}
 }

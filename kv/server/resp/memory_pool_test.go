@@ -31,16 +31,16 @@ func (lackingStore) Submit(calls []*router.Call) {
 	}
 }
 
-// occupy takes all memory of a use, including its lane, and returns the account that holds it.
+// occupy takes all memory of a use, including its side pool, and returns the account that holds it.
 func occupy(s *Server, u use) *account {
 	a, p := &newConn(s, nil).account, &s.memory.pool
-	a.try(u, min(p.free(), amounts{p.pendingRoom(), p.free()}[u]), 0)
+	a.try(u, min(p.free(), amounts{p.pendingLeft(), p.free()}[u]), 0)
 	if u == pending {
-		a.claim(demand{use: u, bytes: p.laneBytes, whole: p.laneBytes}, func() {}) // it becomes the finisher
+		a.claim(demand{use: u, bytes: p.sidePoolBytes, whole: p.sidePoolBytes}, func() {}) // it becomes the finisher
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	a.laneHeld[u], p.laneHeld[u] = p.laneBytes, p.laneBytes
+	a.sidePoolHeld[u], p.sidePoolHeld[u] = p.sidePoolBytes, p.sidePoolBytes
 	return a
 }
 
@@ -53,7 +53,7 @@ func TestClaimsEndInOrderOrAreRefused(t *testing.T) {
 			claims = append(claims, a.claim(demand{use: final, bytes: 100}, func() { woken <- time.Now() }))
 		}
 		if a.settle(claims[0]) {
-			t.Error("a claim that was withdrawn has memory")
+			t.Error("a claim that was canceled has memory")
 		}
 		<-woken
 		time.Sleep(s.config.WriteTimeout / 2)
@@ -83,13 +83,13 @@ func TestSmallClaimsNeitherStarveALargeClaimNorWaitForIt(t *testing.T) {
 			return newConn(s, nil).account.claim(demand{use: final, bytes: bytes, whole: bytes}, func() {})
 		}
 		var small []*claim
-		for p.free() >= p.laneBytes/4 {
-			small = append(small, ask(p.laneBytes/4))
+		for p.free() >= p.sidePoolBytes/4 {
+			small = append(small, ask(p.sidePoolBytes/4))
 		}
 		large := ask(int64(s.memory.Command))
 		for _, old := range small {
 			old.account.close()
-			c := ask(p.laneBytes / 4)
+			c := ask(p.sidePoolBytes / 4)
 			if !c.ended.Load() {
 				t.Fatal("a small claim waits")
 			}
@@ -139,7 +139,7 @@ func TestCrowdedPipelineContinuesAfterItsReplies(t *testing.T) {
 	})
 }
 
-func TestCrowdedWritersWaitForRoomWithoutGoroutines(t *testing.T) {
+func TestCrowdedWritersWaitForMemoryWithoutGoroutines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(Config{Store: lackingStore{newFake()}, MemoryBudget: tinyBudget, resume: func(*router.Call, int, *router.Error) {}})
 		all, other := crowd(s), occupy(s, final)

@@ -35,7 +35,7 @@ func (c *conn) readAhead() {
 	}
 }
 
-// growUnparsed makes room in c.unparsed for receiveUnparsed. It reports false if it cannot reserve the memory.
+// growUnparsed extends c.unparsed for receiveUnparsed. It reports false if it cannot reserve the memory.
 func (c *conn) growUnparsed(reserve func(bytes int64) bool) bool {
 	if n := len(c.unparsed); n > 0 && len(c.unparsed[n-1]) < cap(c.unparsed[n-1]) {
 		return true
@@ -61,7 +61,8 @@ func (c *conn) receiveUnparsed() (int, error) {
 	return n, err
 }
 
-// trySpareUnread takes memory for the commands behind a blocked command, if that leaves room for the largest command of another client.
+// trySpareUnread takes memory for the commands behind a blocked command, if that leaves enough for another client's
+// largest command.
 func (w *replyWriter) trySpareUnread(bytes int64) bool {
 	if !w.account.try(final, bytes, w.account.pool.usable()*3/4) {
 		return false

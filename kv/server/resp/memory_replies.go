@@ -44,7 +44,7 @@ func (c *conn) expectReply(r *request) {
 // expectedReplyBytes returns how much the connection reserves in advance for a long reply.
 func (c *conn) expectedReplyBytes() int {
 	expected := c.costs.replyBytes.Load()
-	return int(min(expected+expected/8, c.account.pool.laneBytes))
+	return int(min(expected+expected/8, c.account.pool.sidePoolBytes))
 }
 
 // reserveReplies takes the second step for the requests of the pipeline.
@@ -56,7 +56,7 @@ func (c *conn) reserveReplies() {
 		if !c.account.tryAhead(int64(r.call.ReplyBytes)) {
 			return
 		}
-		r.call.Unreserved, r.room[pending] = false, int64(r.call.ReplyBytes)
+		r.call.Unreserved, r.replyMemory[pending] = false, int64(r.call.ReplyBytes)
 	}
 }
 
@@ -66,11 +66,11 @@ func (s *Server) spareReplyBytes() int {
 	if p.isScarce() {
 		return 0
 	}
-	return int(min(p.free(), 2*p.laneBytes))
+	return int(min(p.free(), 2*p.sidePoolBytes))
 }
 
-// needsRoom implements [router.Call.NeedsRoom].
-func (r *request) needsRoom(bytes int) {
+// needsMemory implements [router.Call.NeedsRoom].
+func (r *request) needsMemory(bytes int) {
 	r.conn.permits.suspend()
 	r.lackingBytes.Store(int64(bytes))
 	r.askWriter()
@@ -79,14 +79,14 @@ func (r *request) needsRoom(bytes int) {
 // askWriter wakes the writer for a request whose call waits for it, or ends that wait if the connection is broken.
 func (r *request) askWriter() {
 	if q := &r.conn.queue; q.broken.Load() {
-		r.abandonRoom()
+		r.abandonWait()
 	} else {
 		q.requestDone(r)
 	}
 }
 
-// abandonRoom ends the wait of a request whose connection has ended. A write still runs, as the commands behind it do.
-func (r *request) abandonRoom() {
+// abandonWait ends the wait of a request whose connection has ended. A write still runs, as the commands behind it do.
+func (r *request) abandonWait() {
 	switch {
 	case r.lackingBytes.Swap(0) == 0 && !r.mustDivide.Swap(false):
 	case store.Command{Ops: r.call.Ops}.IsWrite():
@@ -96,23 +96,23 @@ func (r *request) abandonRoom() {
 	}
 }
 
-// abandonRooms is called when the connection's writer has ended.
-func (w *replyWriter) abandonRooms() {
+// abandonWaits is called when the connection's writer has ended.
+func (w *replyWriter) abandonWaits() {
 	for _, r := range w.taken[w.next:] {
-		r.abandonRoom()
+		r.abandonWait()
 	}
 	waiting, _ := w.queue.take(nil)
 	for _, r := range waiting {
-		r.abandonRoom()
+		r.abandonWait()
 	}
 }
 
-// makeRoom takes the third step for the first unanswered request. It reports false if the writer should park, and call it
+// provideMemory takes the third step for the first unanswered request. It reports false if the writer should park, and call it
 // again when it is woken.
-func (w *replyWriter) makeRoom(r *request) (awake bool) {
+func (w *replyWriter) provideMemory(r *request) (awake bool) {
 	var failure *router.Error
 	if w.claim == nil {
-		w.account.releaseAll(&r.room)
+		w.account.releaseAll(&r.replyMemory)
 		failure = w.claimReply(r, r.lackingBytes.Load())
 	}
 	for w.awaitsClaim() {
@@ -122,11 +122,11 @@ func (w *replyWriter) makeRoom(r *request) (awake bool) {
 	}
 	failure = cmp.Or(failure, w.settleClaim(r))
 	if w.queue.broken.Load() || r.lackingBytes.Swap(0) == 0 {
-		return true // see abandonRoom
+		return true // see abandonWait
 	}
 	r.resumed = true
 	r.conn.permits.resume()
-	w.server.config.resume(&r.call, int(r.room.sum()), failure)
+	w.server.config.resume(&r.call, int(r.replyMemory.sum()), failure)
 	return true
 }
 
@@ -150,7 +150,7 @@ func (w *replyWriter) claimReply(r *request, bytes int64) *router.Error {
 	}
 	bytes = min(bytes+bytes/16, longest) // the value may grow before it is read again
 	if a.try(final, bytes, 0) {
-		r.room[final] += bytes
+		r.replyMemory[final] += bytes
 		return nil
 	}
 	w.claim = a.claim(demand{use: final, bytes: bytes, whole: bytes, urgent: r.commandBytes > 0}, w.queue.wakeWriter)
@@ -177,6 +177,6 @@ func (w *replyWriter) settleClaim(r *request) *router.Error {
 	if !w.account.settle(c) {
 		return &router.Error{Code: router.Overloaded, Err: errNoReplyMemory}
 	}
-	r.room[final] += c.bytes
+	r.replyMemory[final] += c.bytes
 	return nil
 }

@@ -25,7 +25,7 @@ type pace struct {
 	returnedBytes atomic.Int64 // to the pool
 	waited        atomic.Int64 // for the client since the marks were set, as a time.Duration
 	// lacksMemory says that, since the last sample, the connection has needed memory for which it cannot wait with a claim. Unless
-	// slow clients make room, it is closed within [Config.MemoryTimeout].
+	// slow clients free memory, it is closed within [Config.MemoryTimeout].
 	lacksMemory atomic.Bool
 
 	// These belong to the timer.
@@ -173,7 +173,7 @@ func (s *Server) closeSlow(slow []holder, wanted int64) {
 	total, returned := heldBy(slow), int64(0)
 	var closed []holder
 	for _, h := range slow {
-		matters := returned < wanted && total-returned > s.memory.pool.laneBytes/2
+		matters := returned < wanted && total-returned > s.memory.pool.sidePoolBytes/2
 		if matters || h.conn.account.isFinisher() {
 			closed, returned = append(closed, h), returned+h.bytes
 		}

@@ -38,7 +38,7 @@ func TestShareHoldsTheLargestReplyAndBlockedClients(t *testing.T) {
 	for _, total := range []int64{budget.MinBytes, 1 << 30, 4 << 30} {
 		d := budget.DivideClients(total)
 		if d.Reply < MaxBulkBytes || d.Reply+d.Reply/8 > d.Pool || d.Kept < 10_000*(connectionBytes+blockedBytes+100) {
-			t.Errorf("budget %d: %+v has no room for the largest reply or for 10,000 blocked clients", total, d)
+			t.Errorf("budget %d: %+v has no memory for the largest reply or for 10,000 blocked clients", total, d)
 		}
 	}
 }

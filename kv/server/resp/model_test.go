@@ -31,14 +31,14 @@ const storeTime = time.Millisecond
 // zeros is longer than every value of the model.
 var zeros = sync.OnceValue(func() []byte { return make([]byte, 4<<20) })
 
-// A modelStore answers calls as a router does: it keeps the order of each stream, and asks for room if a reply is too long.
+// A modelStore answers calls as a router does: it keeps the order of each stream, and asks for memory if a reply is too long.
 type modelStore struct {
 	nodes wire.ClusterMap
 	delay time.Duration
 
 	mu      sync.Mutex
 	last    map[uint64]chan struct{}             // by stream; closed when its latest calls are done
-	resumed map[*router.Call]chan []*router.Call // the calls that wait for room; a series receives its earlier calls
+	resumed map[*router.Call]chan []*router.Call // the calls that wait for their caller; a series receives its earlier calls
 }
 
 func newModelStore() *modelStore {
@@ -348,13 +348,13 @@ func runModel(t *testing.T, run func(m *model, r *rand.Rand)) {
 // promptTime is more than any job of the model takes by itself.
 const promptTime = 100 * storeTime
 
-func TestBadClientsDelayNobodyWhileMemoryHasRoom(t *testing.T) {
+func TestBadClientsDelayNobodyWhileMemoryIsFree(t *testing.T) {
 	runModel(t, func(m *model, r *rand.Rand) {
 		limit := int(m.server.memory.pool.pendingLimit())
-		for room := limit / 2; room > limit/16; {
-			j := drawJob(r, room/2)
+		for bytesLeft := limit / 2; bytesLeft > limit/16; {
+			j := drawJob(r, bytesLeft/2)
 			m.misbehave(r, r.IntN(conductKinds), j)
-			room -= j.bytes
+			bytesLeft -= j.bytes
 		}
 		for range 3 { // what is only announced takes no memory
 			c := m.connect()
@@ -370,10 +370,10 @@ func TestBadClientsAreClosedWhenMemoryIsShort(t *testing.T) {
 	runModel(t, func(m *model, r *rand.Rand) {
 		memory := &m.server.memory
 		kinds := r.Perm(conductKinds)[:1+r.IntN(2)] // closing the clients of one kind must not make up for another kind
-		for room := 2 * memory.Pool; room > 0; {
+		for bytesLeft := 2 * memory.Pool; bytesLeft > 0; {
 			j := drawJob(r, memory.Command>>r.IntN(2))
 			m.misbehave(r, kinds[r.IntN(len(kinds))], j)
-			room -= j.bytes
+			bytesLeft -= j.bytes
 		}
 		if took := m.work(r, 3, memory.Command*9/10); took > 5*m.server.config.MemoryTimeout {
 			m.Errorf("a job has taken %v", took)

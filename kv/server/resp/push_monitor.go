@@ -101,13 +101,13 @@ func monitorLine(db uint8, client string, args [][]byte) push {
 	now := time.Now()
 	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, client)
 	for i, arg := range args {
-		room := maxMonitoredBytes - len(line)
-		if room <= 0 {
+		bytesLeft := maxMonitoredBytes - len(line)
+		if bytesLeft <= 0 {
 			line = appendEscaped(append(line, ' '), appendOmittedArguments(nil, len(args)-i))
 			break
 		}
-		if len(arg) > room {
-			arg = appendShortened(nil, arg, room)
+		if len(arg) > bytesLeft {
+			arg = appendShortened(nil, arg, bytesLeft)
 		}
 		line = appendEscaped(append(line, ' '), arg)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // A Sentinel names a master only once that node gives its connections the fencing token in the map. A client that arrived earlier
-// could get an answer while the former master is not fenced. The master withdraws its confirmation while it drains.
+// could get an answer while the former master is not fenced. The master revokes its confirmation while it drains.
 
 // epochTimeout is how long nodes have to report the master epoch.
 const epochTimeout = time.Second

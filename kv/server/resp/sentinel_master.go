@@ -92,8 +92,8 @@ func (s *Server) followMap(m ring.Map) {
 		s.beginAdmitting()
 		own.wake()
 	case m.OutgoingMaster != 0 && own.drainedAt != m.Epoch && s.config.Directory != nil:
-		if rest := shortestTenure - time.Since(own.current.began); rest > 0 {
-			time.AfterFunc(rest, own.wake)
+		if left := shortestTenure - time.Since(own.current.began); left > 0 {
+			time.AfterFunc(left, own.wake)
 			return
 		}
 		own.drainedAt = m.Epoch

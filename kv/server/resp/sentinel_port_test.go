@@ -125,7 +125,7 @@ func TestSentinelPortSharesTheConnectionLimit(t *testing.T) {
 	expectParts(t, first, "INFO stats", "rejected_connections:1", "INFO clients", "connected_clients:1")
 }
 
-func TestGuestsLeaveRoomForOtherClients(t *testing.T) {
+func TestGuestsLeaveSlotsForOtherClients(t *testing.T) {
 	data, address := startSentinel(t, Config{Password: isSecret, SentinelLoginOptional: true, MaxConnections: loginShare * minLogins})
 	var guests []*servertest.Conn
 	for range minLogins + 1 {

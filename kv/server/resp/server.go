@@ -215,10 +215,10 @@ type Server struct {
 	userChanges semaphore // one at a time
 	denials     denialLog
 
-	memory     memory
-	waits      waitMeter
-	spareBytes func() int   // spareReplyBytes, which would be allocated for each call
-	roomsInUse atomic.Int32 // see [conn.takeRoom]
+	memory       memory
+	waits        waitMeter
+	spareBytes   func() int   // spareReplyBytes, which would be allocated for each call
+	scratchInUse atomic.Int32 // see [conn.takeScratch]
 
 	heavyTurns [heavyQueues]semaphore // by partition
 

@@ -18,7 +18,7 @@ import (
 //     sending, and answers everything before that point.
 //   - redis-py reports a connection that ends after WATCH as a conflict. A connection therefore stays until its EXEC.
 //   - Pools check a connection before they use it again. The end of the stream therefore arrives together with the last reply.
-//   - A waiter is withdrawn, and gets no reply unless it has taken an element. A null reply would be a false timeout. That is
+//   - A waiter is unblocked, and gets no reply unless it has taken an element. A null reply would be a false timeout. That is
 //     the lesser harm only if the library would otherwise repeat earlier commands of the pipeline.
 
 const (
@@ -71,7 +71,7 @@ func drainClients(ctx context.Context, clients []*conn) {
 	for slices.ContainsFunc(clients, (*conn).holdsUpDrain) && sleep(ctx, quietTime/2) {
 		clients = slices.DeleteFunc(clients, isDone)
 		for _, c := range clients {
-			c.withdrawWaiter(time.Since(began) > maxGatherTime)
+			c.endWaiting(time.Since(began) > maxGatherTime)
 		}
 	}
 	for _, c := range slices.DeleteFunc(clients, isDone) {
@@ -79,9 +79,9 @@ func drainClients(ctx context.Context, clients []*conn) {
 	}
 }
 
-// withdrawWaiter ends the wait of a blocking command that has found nothing. Late in a drain, it does not wait for that result,
+// endWaiting ends the wait of a blocking command that has found nothing. Late in a drain, it does not wait for that result,
 // because a new leader holds back pops for a while.
-func (c *conn) withdrawWaiter(isLate bool) {
+func (c *conn) endWaiting(isLate bool) {
 	switch b := c.blocked.Load(); {
 	case b == nil:
 	case b.inPipeline && b.parked.Load():
@@ -161,7 +161,7 @@ func (c *conn) gather() (isLast bool, err error) {
 	return !c.hasInput(), nil // on a busy machine, a deadline may pass without an attempt to read
 }
 
-// staysQuiet reports whether no more input arrives, for a connection that has no room to read it.
+// staysQuiet reports whether no more input arrives, for a connection that has no memory to read it.
 func (c *conn) staysQuiet() bool {
 	const checks = 10
 	for range checks {

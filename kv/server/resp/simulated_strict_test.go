@@ -70,8 +70,8 @@ func inTransaction(conn *servertest.Conn) func(...string) reply.Value {
 	}
 }
 
-// surveyShard returns the keys that a server lists and the number that it counts.
-func surveyShard(t *testing.T, do func(...string) reply.Value) (keys []string, size int) {
+// listAndCountShard returns the keys that a server lists and the number that it counts.
+func listAndCountShard(t *testing.T, do func(...string) reply.Value) (keys []string, size int) {
 	var scanned []reply.Value
 	for cursor := ""; cursor != "0"; {
 		page := do("SCAN", cmp.Or(cursor, "0"))
@@ -96,8 +96,8 @@ func TestSimulatedStrictKeysCountOnce(t *testing.T) {
 			keysAt := map[string][]string{}
 			for _, address := range c.Addresses() {
 				conn := dialSimulatedConn(t, c, address)
-				keys, size := surveyShard(t, conn.Do)
-				atomicKeys, atomicSize := surveyShard(t, inTransaction(conn))
+				keys, size := listAndCountShard(t, conn.Do)
+				atomicKeys, atomicSize := listAndCountShard(t, inTransaction(conn))
 				listed, counted, countedAtomically, keysAt[address] = listed+len(keys), counted+size, countedAtomically+atomicSize, keys
 				if !slices.Equal(keys, atomicKeys) {
 					t.Errorf("%s lists %q, but %q in a transaction", address, keys, atomicKeys)
@@ -117,7 +117,7 @@ func TestSimulatedStrictKeysCountOnce(t *testing.T) {
 				conn := dialSimulatedConn(t, c, address)
 				role := conn.Do("ROLE").Items
 				master := fmt.Sprintf("%s:%s", role[1].Text, role[2].Text)
-				if keys, _ := surveyShard(t, conn.Do); len(keys) == 0 || !slices.Equal(keys, keysAt[master]) {
+				if keys, _ := listAndCountShard(t, conn.Do); len(keys) == 0 || !slices.Equal(keys, keysAt[master]) {
 					t.Errorf("%s lists %q, but its master %s lists %q", address, keys, master, keysAt[master])
 				}
 			}

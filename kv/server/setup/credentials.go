@@ -71,7 +71,7 @@ func fileError(flag string, err error) error {
 // MaxPasswordBytes is the longest password that a client can send before it has logged in.
 const MaxPasswordBytes = 16 << 10
 
-// maxPasswordFileBytes leaves room for blank lines around the longest password.
+// maxPasswordFileBytes allows for blank lines around the longest password.
 const maxPasswordFileBytes = 2 * MaxPasswordBytes
 
 // ReadPassword returns the only non-blank line of a file, without its line end and without a byte order mark.

@@ -44,7 +44,7 @@ func newBalanceChange(c balance.Change) BalanceChange {
 
 func (v View) answerOf(id ring.NodeID) wire.NodeStatus { return v.Answers[id] }
 
-func (v View) surveyBalance() balance.Cluster { return balance.Survey(v.Map, v.Goal, v.answerOf) }
+func (v View) clusterToBalance() balance.Cluster { return balance.Survey(v.Map, v.Goal, v.answerOf) }
 
 // PlanBalance runs the planner on the nodes' reports.
 func (v View) PlanBalance() Balance {
@@ -57,7 +57,7 @@ func (v View) PlanBalance() Balance {
 			b.Exceptions = append(b.Exceptions, newBalanceChange(balance.Change{Exception: e}))
 		}
 	}
-	c := v.surveyBalance()
+	c := v.clusterToBalance()
 	for node, percent := range c.Percentages() {
 		if n := c.Nodes[node]; n.Capacity > 0 {
 			b.PercentFull[n.ID] = percent
@@ -91,7 +91,7 @@ func (v View) balanceObstacle() string {
 
 // CheckChange describes an operator's move of a replica or a leader, or returns why it cannot be made now.
 func (v View) CheckChange(e ring.Exception) (BalanceChange, error) {
-	c := v.surveyBalance()
+	c := v.clusterToBalance()
 	if err := c.Check(e); err != nil {
 		return BalanceChange{}, err
 	}
@@ -115,7 +115,7 @@ func (v View) CheckBalance(b ring.Balance) (changes []BalanceChange, _ error) {
 	if next.NoGoal != nil {
 		return nil, next.NoGoal
 	}
-	c := v.surveyBalance()
+	c := v.clusterToBalance()
 	for p, partition := range c.Partitions {
 		owners := next.Goal.Owners[p]
 		leaving := ring.Without(partition.Owners, owners)

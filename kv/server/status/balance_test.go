@@ -90,11 +90,11 @@ func TestBalanceNotes(t *testing.T) {
 	}
 }
 
-func TestLargeClusterLimitsTheSearchesForRoom(t *testing.T) {
+func TestLargeClusterLimitsTheSearchesForCapacity(t *testing.T) {
 	s := zonedCluster{strings.Repeat("-", 12), 256, 3, 380, ring.MatchedDirectory}.ledView(t, ring.BalanceOn).Survival()
 	checked := slices.DeleteFunc(s.Nodes, func(l Loss) bool { return l.Healing == unchecked })
-	if len(checked) != 1 || checked[0].Healing != noRoom {
-		t.Errorf("got the notes %q, want one loss without room", s.Notes)
+	if len(checked) != 1 || checked[0].Healing != noCapacity {
+		t.Errorf("got the notes %q, want one loss without capacity", s.Notes)
 	}
 }
 

@@ -24,7 +24,7 @@ type Cluster struct {
 	Moves      []Move      `json:"moves"`
 	Level      Level       `json:"featureLevel"`
 	Rounds     *Rounds     `json:"rounds,omitempty"`
-	// Withheld lists the lost replicas that healing has no room for.
+	// Withheld lists the lost replicas that healing has no capacity for.
 	Withheld []Withheld `json:"withheldReplicas,omitempty"`
 	// Resize is the change of the partition count that is in progress. Partitions then lists all groups that take part.
 	Resize          *Resize `json:"partitionChange,omitempty"`

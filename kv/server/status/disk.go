@@ -33,13 +33,13 @@ func (n Node) diskWarning() string {
 	case !n.LeftBehind || d == nil:
 		return d.warning()
 	case d.state < wire.DiskFull:
-		return fmt.Sprintf("its disk has room again (%s), and it takes its roles back once it has caught up and the room has lasted", d.sizes())
+		return fmt.Sprintf("its disk has space again (%s), and it takes its roles back once it has caught up and the space has lasted", d.sizes())
 	}
 	rebuilt := "Its grace period is over, so its replicas are rebuilt"
 	if n.RebuiltIn > 0 {
 		rebuilt = fmt.Sprintf("In %v, its replicas are rebuilt", n.RebuiltIn)
 	}
-	return fmt.Sprintf("its disk stays full (%s), so it is left behind, and writes continue wherever a majority has room: free space on "+
+	return fmt.Sprintf("its disk stays full (%s), so it is left behind, and writes continue wherever a majority has space: free space on "+
 		"the volume, or replace the node. %s on other nodes, if there are any", n.Disk.sizes(), rebuilt)
 }
 

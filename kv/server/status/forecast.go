@@ -110,7 +110,7 @@ func (v View) diskPerByte() float64 {
 	return float64(disk) / float64(max(memory, 1))
 }
 
-// diskNeed estimates the disk space of a node's replicas. The largest counts twice, because its next snapshot needs room too.
+// diskNeed estimates the disk space of a node's replicas. The largest counts twice, because its next snapshot needs space too.
 func diskNeed(s wire.NodeStatus, diskPerByte float64) uint64 {
 	var largest uint64
 	for _, r := range s.Replicas {

@@ -239,7 +239,7 @@ func (s Cluster) fullNotes() (notes []string) {
 			"run 'understudy partitions auto'")
 	}
 	if diskFull && !memoryFull && len(s.Partitions) == 1 {
-		notes = append(notes, "a single partition can use less than half of a volume: 'understudy partitions 16' makes room without more nodes")
+		notes = append(notes, "a single partition can use less than half of a volume: 'understudy partitions 16' adds capacity without more nodes")
 	}
 	return notes
 }

@@ -59,7 +59,7 @@ func (v View) growthCost() string {
 	if !v.AutoGrow || v.Layout.Count <= 1 || v.Resizing() || busy < heavyPercent {
 		return ""
 	}
-	advice := coordinatorAdvice(v.surveyRules(), v.Answers[v.Leader(0)].Coordinator.Report)
+	advice := coordinatorAdvice(v.ruleStatistics(), v.Answers[v.Leader(0)].Coordinator.Report)
 	return fmt.Sprintf("the cluster has grown by itself to %d partitions, and work across partitions keeps the coordinator busy %d%% of "+
 		"the time. Such transactions, scripts and pipelines are several times slower than within one partition: %s, "+
 		"or run 'understudy partitions 1' if the data fits on one node", v.Partitions(), busy, advice)

@@ -20,7 +20,7 @@ const (
 	RuleMoving = "moving"
 	// RuleWaiting means that its keys are still hashed, or have yet to join its group.
 	RuleWaiting = "waiting"
-	// RuleLeaving means that the rule has been removed or withdrawn, and its keys are not yet hashed again.
+	// RuleLeaving means that the rule has been removed, by hand or automatically, and its keys are not yet hashed again.
 	RuleLeaving = "leaving"
 )
 
@@ -87,7 +87,7 @@ func (v View) PrefixRules() PrefixRules {
 	if v.Level < directory.RulesLevel {
 		return list
 	}
-	s := v.surveyRules()
+	s := v.ruleStatistics()
 	_, shortages := s.Place(v.Rules)
 	for rule := range v.Rules.All() {
 		list.Rules = append(list.Rules, v.describeRule(s, rule, shortages))
@@ -151,14 +151,14 @@ func (v View) describeRule(s rules.Survey, rule ring.Rule, shortages []rules.Sho
 
 func (p PrefixRules) notes(hashingClients []ring.NodeID) (notes []string) {
 	for _, r := range p.Rules {
-		note := r.Shortage + ": give the nodes more room, delete keys, or run 'understudy rules remove'"
+		note := r.Shortage + ": give the nodes more capacity, delete keys, or run 'understudy rules remove'"
 		if r.Shortage != "" && !r.Automatic && !slices.Contains(notes, note) { // the rules of a group have the same shortage
 			notes = append(notes, note)
 		}
 	}
 	if len(hashingClients) > 0 && len(p.Rules) > 0 {
 		notes = append(notes, "Go clients of an earlier release, which know no prefix rules, are connected to "+
-			directory.NodeNames(hashingClients)+". Automatic rules are withdrawn and new rules wait: upgrade or stop those programs")
+			directory.NodeNames(hashingClients)+". Automatic rules are removed and new rules wait: upgrade or stop those programs")
 	}
 	if len(p.Spanning) > 0 {
 		notes = append(notes, "calls on these prefixes span partitions, and so load the coordinator: "+describePrefixes(p.Spanning))

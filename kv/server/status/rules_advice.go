@@ -40,7 +40,7 @@ func coordinatorAdvice(s rules.Survey, encodedReport string) string {
 	return "their keys share no prefix, so group them with 'understudy rules add --together' or one hash tag"
 }
 
-func (v View) surveyRules() rules.Survey {
+func (v View) ruleStatistics() rules.Survey {
 	return rules.NewSurvey(v.Map, v.Goal, func(id ring.NodeID) wire.NodeStatus { return v.Answers[id] })
 }
 
@@ -65,7 +65,7 @@ func (v View) measureCandidates(ctx context.Context, nodes Nodes) {
 	if !canMeasure || v.AutoRules || v.Level < directory.RulesLevel {
 		return
 	}
-	s := v.surveyRules()
+	s := v.ruleStatistics()
 	if candidates := s.BusiestCandidates(); len(candidates) > 0 {
 		prefixes := append(slices.Sorted(maps.Keys(s.Sizes)), candidates...)
 		Ask(ctx, measuringNodes{m, prefixes}, slices.Sorted(maps.Keys(v.Answers)), v.Answers)

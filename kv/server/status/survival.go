@@ -33,7 +33,7 @@ type Loss struct {
 	// Healing is "complete" if the cluster would rebuild all lost replicas by itself. Otherwise it is "no majority",
 	// "no directory group", "too few nodes", "too many dead", "no room" or "unchecked".
 	Healing string `json:"healing"`
-	// Withheld lists the replicas for which there would be no room.
+	// Withheld lists the replicas for which there would be no capacity.
 	Withheld []Withheld `json:"withheld,omitempty"`
 }
 
@@ -61,7 +61,7 @@ func (v View) Survival() Survival {
 	v.predictHealing(&s, absent)
 	if isAvailable && len(v.Members) > 1 { // an outage has its warnings
 		s.outageNotes = v.lossNotes(s, absent, noMajority)
-		survived := v.lossNotes(s, absent, noDirectory, tooFewNodes, tooManyDead, noRoom, healsCompletely, unchecked)
+		survived := v.lossNotes(s, absent, noDirectory, tooFewNodes, tooManyDead, noCapacity, healsCompletely, unchecked)
 		s.Notes = slices.Concat(s.outageNotes, survived, v.loneNodeNotes(), v.directoryNotes())
 	}
 	return s

@@ -17,7 +17,7 @@ const (
 	noDirectory     = "no directory group"
 	tooFewNodes     = "too few nodes"
 	tooManyDead     = "too many dead"
-	noRoom          = "no room"
+	noCapacity      = "no room"
 	unchecked       = "unchecked"
 )
 
@@ -47,27 +47,27 @@ func (v View) predictHealing(s *Survival, absent []ring.NodeID) {
 			loss.Healing = unchecked
 		}
 	}
-	if len(v.unreachable()) > 0 { // their room is unknown
+	if len(v.unreachable()) > 0 { // their capacity is unknown
 		return
 	}
 	work := workPerMember*len(v.Members) + workPerReplica*len(v.Owners)*v.Replicas
 	affordable := max(predictionWork/max(work, 1), 1)
 	for _, list := range [][]Loss{s.Nodes, s.Zones} {
 		open := v.uncheckedByDemand(list)
-		v.checkRoomToHeal(open[:min(len(open), affordable)], absent)
+		v.checkCapacityToHeal(open[:min(len(open), affordable)], absent)
 	}
 }
 
-// checkRoomToHeal sets the Healing of losses. If copies do not fit, automatic balancing searches for other destinations. That is
+// checkCapacityToHeal sets the Healing of losses. If copies do not fit, automatic balancing searches for other destinations. That is
 // costly to predict, so only the first of these losses are checked in a large cluster.
-func (v View) checkRoomToHeal(losses []*Loss, absent []ring.NodeID) {
+func (v View) checkCapacityToHeal(losses []*Loss, absent []ring.NodeID) {
 	unbalanced := v
 	unbalanced.Balance.Mode = ring.BalanceOff
 	searchWork, spent := min(searchWorkPerPair*len(v.Members)*v.Span(), maxSearchWork), 0
 	for _, loss := range losses {
 		dead := slices.Concat(absent, loss.Nodes)
 		switch healing, withheld := unbalanced.healingWithout(dead); {
-		case healing != noRoom || v.Balance.Mode != ring.BalanceOn:
+		case healing != noCapacity || v.Balance.Mode != ring.BalanceOn:
 			loss.Healing, loss.Withheld = healing, withheld
 		case spent+searchWork <= predictionWork:
 			spent += searchWork
@@ -123,7 +123,7 @@ func (v View) healingWithout(dead []ring.NodeID) (healing string, withheld []Wit
 	}
 	healing = healsCompletely
 	for _, w := range controller.PredictWithheld(m, goal, answers) {
-		healing, withheld = noRoom, append(withheld, Withheld(w))
+		healing, withheld = noCapacity, append(withheld, Withheld(w))
 	}
 	return healing, withheld
 }

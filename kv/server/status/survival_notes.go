@@ -90,10 +90,10 @@ func (v View) describeLosses(name string, losses []Loss) string {
 		return survives + ", but would have too few nodes to heal"
 	case tooManyDead:
 		return survives + ", but would not heal by itself with more than a third of its nodes dead"
-	case noRoom:
+	case noCapacity:
 		return survives + ", but could not heal fully, because " + v.describeShortage(losses)
 	case unchecked:
-		return survives + "; the room to heal was not checked, because the cluster is large or partly unreachable"
+		return survives + "; the capacity to heal was not checked, because the cluster is large or partly unreachable"
 	}
 	return survives + ", and could then heal"
 }

@@ -84,7 +84,7 @@ func TestSurvivalNotes(t *testing.T) {
 	}{
 		{"one node", zonedCluster{"-", 1, 1, 1, matched}, nil, 0, nil},
 		{"three nodes", three, nil, 1, []string{"any one node, but would have too few nodes"}},
-		{"roomy", zonedCluster{"aabbcc", 16, 3, 84, matched}, nil, 1, []string{"any one node, and could then heal", "any one zone, and could then heal"}},
+		{"spare capacity", zonedCluster{"aabbcc", 16, 3, 84, matched}, nil, 1, []string{"any one node, and could then heal", "any one zone, and could then heal"}},
 		{"tight", zonedCluster{"aabbcc", 16, 3, 86, matched}, nil, 1, []string{
 			"nodes 1-6 would be more than 85% full: add nodes, or raise the memory limit to 102 MiB", "any one zone, and could then heal",
 		}},
@@ -135,7 +135,7 @@ func TestSurvivalNotes(t *testing.T) {
 }
 
 // The manual advises that the data should fill at most 70% of the nodes that remain after a failure.
-func TestSizingRuleLeavesRoomToHeal(t *testing.T) {
+func TestSizingRuleLeavesCapacityToHeal(t *testing.T) {
 	const percent, factor = 70, 3
 	expectHealing := func(zones string, mebibytes int, losses func(Survival) []Loss) {
 		c := zonedCluster{zones, directory.CountFor(len(zones), factor), factor, mebibytes, ring.MatchedDirectory}

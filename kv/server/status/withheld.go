@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Withheld describes the lost replicas that healing does not rebuild on one node, because the node lacks room.
+// Withheld describes the lost replicas that healing does not rebuild on one node, because the node lacks capacity.
 type Withheld struct {
 	Node       uint64 `json:"node"`
 	Partitions []int  `json:"partitions"`

@@ -20,7 +20,7 @@ const STANDS_OUT = 1.5
 const MAX_BARS = 16
 /** A limit is not drawn if it exceeds this multiple of the longest bar, because the bars would be too short to read. */
 const MAX_LIMIT_RATIO = 3
-/** The room for the text beside a bar, as in page.css, and the least widths of a segment and of a digit in it. */
+/** The width of the text beside a bar, as in page.css, and the least widths of a segment and of a digit in it. */
 const TEXT_PX = 170
 const SEGMENT_PX = 4
 const DIGIT_PX = 7

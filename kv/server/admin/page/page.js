@@ -267,8 +267,8 @@ function showMatrix(c) {
   /** @param {Partition} p */
   const wanted = (p) => !filter.checked || isUnusual(p)
   const listed = c.partitions.filter(wanted)
-  const room = find('#matrix').clientWidth - LABEL_PX
-  const size = PAGE_SIZES.find((n) => (n + 1) * DENSE_CELL_PX <= room) ?? Math.min(...PAGE_SIZES)
+  const width = find('#matrix').clientWidth - LABEL_PX
+  const size = PAGE_SIZES.find((n) => (n + 1) * DENSE_CELL_PX <= width) ?? Math.min(...PAGE_SIZES)
   const pages = Array.from({ length: Math.ceil(listed.length / size) }, (_, i) => listed.slice(i * size, (i + 1) * size))
   view.page = Math.max(0, Math.min(view.page, pages.length - 1))
   showPages(pages)
@@ -293,7 +293,7 @@ function showMatrix(c) {
   const row = (n) => el('tr', { 'data-node': n.id },
     el('th', { scope: 'row', class: n.answered ? '' : 'bad', title: n.address }, `Node ${n.id}`), ...columns.map((p) => cell(n, p)))
 
-  const dense = columns.length * CELL_PX > room
+  const dense = columns.length * CELL_PX > width
   const upright = page.some((p) => p.id >= (dense ? 100 : 1000))
   update(find('#matrix'), [columns.length === 0 ? 'No partition needs attention or moves.' : el('table',
     { class: `${dense ? 'dense' : ''} ${upright ? 'upright' : ''}` },

@@ -42,7 +42,7 @@ type Judge struct {
 	refusedAt     map[ring.NodeID]time.Time // when a node last refused a connection
 	withdrawn     []actors.NodeID           // see [router.Service.Withdrawn]
 	inquest       inquest
-	survey        survey
+	lastAsked     candidateStatuses
 	outdoneAt     time.Time // since when this master is cut off while a candidate is fit, or zero
 }
 
@@ -126,10 +126,10 @@ func (j *Judge) View(m wire.ClusterMap, master ring.Member) View {
 	switch {
 	case master.ID == 0:
 	case v.CutOff && master.ID == j.self && v.Elastic():
-		v.statuses = j.surveyCandidates(j.life, v)
+		v.statuses = j.askCandidates(j.life, v)
 		v.verdict = j.judgeSelf(v)
 	case v.NeedsNewMaster() && v.mayChoose():
-		v.statuses = j.surveyCandidates(j.life, v)
+		v.statuses = j.askCandidates(j.life, v)
 	}
 	return v
 }

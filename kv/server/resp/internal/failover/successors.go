@@ -16,12 +16,12 @@ import (
 const (
 	// leaderPatience is how long the successor of an unreachable master is not chosen, while this node knows no leader.
 	leaderPatience = 3 * time.Second
-	// maxSurveyed limits how many candidates are asked for their status, because every node may ask at the same time.
-	maxSurveyed = 8
+	// maxAsked limits how many candidates are asked for their status, because every node may ask at the same time.
+	maxAsked = 8
 )
 
-// A survey holds the statuses of the candidates that have answered. Clients and the watcher share it for a short time.
-type survey struct {
+// candidateStatuses are the statuses of the candidates that have answered. Clients and the watcher share them for a short time.
+type candidateStatuses struct {
 	master   ring.NodeID
 	statuses map[ring.NodeID]wire.NodeStatus
 	at       time.Time
@@ -33,7 +33,7 @@ func (j *Judge) PlannedSuccessors(ctx context.Context, v View) []ring.Member {
 	if v.CutOff {
 		return nil
 	}
-	v.statuses = j.surveyCandidates(ctx, v)
+	v.statuses = j.askCandidates(ctx, v)
 	return slices.DeleteFunc(v.Candidates(), func(m ring.Member) bool { return v.statuses[m.ID].Leaving })
 }
 
@@ -100,10 +100,10 @@ func (v View) isFit(id ring.NodeID) bool {
 	return status.Recovered && !status.Leaving && !reach.IsCutOff(&v.Map, v.Span(), unreliable)
 }
 
-// surveyCandidates returns the statuses of the most promising candidates. The result must not be modified.
-func (j *Judge) surveyCandidates(ctx context.Context, v View) map[ring.NodeID]wire.NodeStatus {
+// askCandidates returns the statuses of the most promising candidates. The result must not be modified.
+func (j *Judge) askCandidates(ctx context.Context, v View) map[ring.NodeID]wire.NodeStatus {
 	j.mu.Lock()
-	last := j.survey
+	last := j.lastAsked
 	j.mu.Unlock()
 	if j.nodes == nil || (last.master == v.Master.ID && time.Since(last.at) < Interval) {
 		return last.statuses
@@ -112,7 +112,7 @@ func (j *Judge) surveyCandidates(ctx context.Context, v View) map[ring.NodeID]wi
 	defer cancel()
 	candidates, statuses := v.Candidates(), map[ring.NodeID]wire.NodeStatus{}
 	var asking sync.WaitGroup
-	for _, m := range candidates[:min(len(candidates), maxSurveyed)] {
+	for _, m := range candidates[:min(len(candidates), maxAsked)] {
 		asking.Go(func() {
 			if status, err := j.Status(ctx, m.ID); err == nil {
 				j.mu.Lock()
@@ -124,6 +124,6 @@ func (j *Judge) surveyCandidates(ctx context.Context, v View) map[ring.NodeID]wi
 	asking.Wait()
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.survey = survey{v.Master.ID, statuses, time.Now()}
+	j.lastAsked = candidateStatuses{v.Master.ID, statuses, time.Now()}
 	return statuses
 }

@@ -23,7 +23,7 @@ type View struct {
 	unreachableFor time.Duration
 	verdict        verdict
 
-	// statuses is set if a successor is needed: see [survey].
+	// statuses is set if a successor is needed: see [candidateStatuses].
 	statuses map[ring.NodeID]wire.NodeStatus
 }
 

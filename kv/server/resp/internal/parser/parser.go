@@ -72,9 +72,9 @@ func (p *Parser) Shrink() {
 	if p.InCommand() || p.UnparsedBytes() > 0 || isFull {
 		return
 	}
-	hasRoom := cap(p.chunk)-len(p.chunk) >= max(idleBytes/2, p.burstBytes+1)
+	hasCapacity := cap(p.chunk)-len(p.chunk) >= max(idleBytes/2, p.burstBytes+1)
 	switch {
-	case cap(p.chunk) != idleBytes || (p.lent > 0 && !hasRoom):
+	case cap(p.chunk) != idleBytes || (p.lent > 0 && !hasCapacity):
 		p.chunk, p.pos, p.lent = make([]byte, 0, idleBytes), 0, 0
 	case p.lent == 0:
 		p.chunk, p.pos = p.chunk[:0], 0
@@ -116,17 +116,17 @@ func (p *Parser) inLongArgument() bool {
 	return p.argBytes >= p.sizes.maxChunkBytes/2 && p.UnparsedBytes() < p.argBytes+len("\r\n")
 }
 
-// longChunkBytes returns the room that a long argument needs for the next read. Its chunk doubles whenever it is full, until it
+// longChunkBytes returns the capacity that a long argument needs for the next read. Its chunk doubles whenever it is full, until it
 // fits exactly. A connection that has sent such arguments before saves these copies, unless the argument is very long.
 func (p *Parser) longChunkBytes() int {
-	size, room := p.argBytes+len("\r\n"), cap(p.chunk)-p.pos
+	size, capacity := p.argBytes+len("\r\n"), cap(p.chunk)-p.pos
 	switch {
 	case p.Reserved || p.argBytes <= min(2*p.provenBytes, p.sizes.trustedBytes):
 		return size
 	case len(p.chunk) < cap(p.chunk):
-		return min(room, size)
+		return min(capacity, size)
 	}
-	for size > max(2*room, p.sizes.maxChunkBytes) {
+	for size > max(2*capacity, p.sizes.maxChunkBytes) {
 		size = (size + 1) / 2
 	}
 	return size

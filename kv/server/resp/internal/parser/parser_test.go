@@ -20,8 +20,8 @@ func feed(p *Parser, input []byte, piece int) (commands []string, err error) {
 func feedWith(p *Parser, input []byte, piece int, beforeRead func()) (commands []string, err error) {
 	for len(input) > 0 {
 		beforeRead()
-		room := p.Buffer()
-		n := copy(room[:min(len(room), piece)], input)
+		buf := p.Buffer()
+		n := copy(buf[:min(len(buf), piece)], input)
 		p.Received(n)
 		input = input[n:]
 		for {
@@ -146,7 +146,7 @@ func TestAnnouncedLengthsReserveNothing(t *testing.T) {
 	if _, err := feed(p, []byte("*60000\r\n$16777216\r\nabc"), 1<<20); err != nil {
 		t.Fatal(err)
 	}
-	if room := p.Buffer(); cap(p.chunk) > 2*minChunkBytes || cap(p.args) > 16 || len(room) == 0 {
+	if buf := p.Buffer(); cap(p.chunk) > 2*minChunkBytes || cap(p.args) > 16 || len(buf) == 0 {
 		t.Errorf("holds %d bytes and %d arguments for a command of 23 bytes", cap(p.chunk), cap(p.args))
 	}
 }
@@ -175,15 +175,15 @@ func TestLongArgumentIsReadIntoItsPlace(t *testing.T) {
 	p, value := New(0), strings.Repeat("abcd", n/4)
 	head := fmt.Sprintf("*1\r\n$%d\r\n", n)
 	feed(p, []byte(head+value+"\r\n"+head+value[:3]), 1000)
-	if room := len(p.Buffer()); room != n-3+len("\r\n") {
-		t.Errorf("room for %d bytes of the second argument", room)
+	if free := len(p.Buffer()); free != n-3+len("\r\n") {
+		t.Errorf("capacity for %d bytes of the second argument", free)
 	}
 	got, err := feed(p, fmt.Appendf(nil, "%s\r\n*1\r\n$%d\r\n", value[3:], 3*n), 1000)
 	if err != nil || len(got) != 1 || got[0] != fmt.Sprintf("%q", []string{value}) {
 		t.Errorf("%d commands, %v", len(got), err)
 	}
-	if room := len(p.Buffer()); room > maxChunkBytes {
-		t.Errorf("room for %d bytes of an argument far longer than any before", room)
+	if free := len(p.Buffer()); free > maxChunkBytes {
+		t.Errorf("capacity for %d bytes of an argument far longer than any before", free)
 	}
 }
 

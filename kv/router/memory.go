@@ -9,7 +9,7 @@ import (
 
 // The length of a reply is unknown until a store has produced it. So a caller with limited memory reserves what it expects,
 // as [Call.ReplyBytes], and a read tells the replica how long its reply may be. The replica answers a longer read with the
-// length alone. The call then waits in awaitingRoom, in its place in its stream, until the caller has reserved that much.
+// length alone. The call then waits in awaitingMemory, in its place in its stream, until the caller has reserved that much.
 //
 // A write cannot be repeated like that. It waits only if its caller asks for it, before it is first sent.
 
@@ -22,7 +22,7 @@ const (
 	maxSharedReplyBytes = 256 << 10
 	// resultBytes is at least what the encoding of a result adds to its value.
 	resultBytes = 64
-	// maxExtensions is how often the timeout of a call starts again at an overloaded leader, which may never have room for it.
+	// maxExtensions is how often the timeout of a call starts again at an overloaded leader, which may never accept it.
 	maxExtensions = 5
 )
 
@@ -40,7 +40,7 @@ func (r Resume) String() string { return fmt.Sprintf("Resume %d bytes", r.ReplyB
 // Resume sends a [Resume] for a call of [Client.Submit], and returns at once. The call must not be submitted again.
 func (c *Call) Resume(replyBytes int, err *Error) { c.client.queue.sendNow(Resume{c, replyBytes, err}) }
 
-func (a *Actor) grantRoom(m Resume) {
+func (a *Actor) grantMemory(m Resume) {
 	c := m.Call
 	switch {
 	case c.actor != a || !c.awaitsCaller(): // it has failed meanwhile
@@ -54,10 +54,10 @@ func (a *Actor) grantRoom(m Resume) {
 	}
 }
 
-// awaitRoom asks the caller for the memory that a reply lacks.
-func (c *Call) awaitRoom() {
-	needsRoom, bytes := c.NeedsRoom, c.lackingBytes
-	c.askCaller(awaitingRoom, func() { needsRoom(bytes) })
+// awaitMemory asks the caller for the memory that a reply lacks.
+func (c *Call) awaitMemory() {
+	report, bytes := c.NeedsRoom, c.lackingBytes
+	c.askCaller(awaitingMemory, func() { report(bytes) })
 }
 
 // askCaller moves c to a stage in which it waits for its caller, and calls the caller's function for that stage.
@@ -72,7 +72,7 @@ func (c *Call) askCaller(s stage, ask func()) {
 }
 
 // awaitsCaller reports whether only the caller can continue c.
-func (c *Call) awaitsCaller() bool { return c.stage == awaitingRoom || c.stage == awaitingDivision }
+func (c *Call) awaitsCaller() bool { return c.stage == awaitingMemory || c.stage == awaitingDivision }
 
 // isBehindCaller reports whether c, or an earlier call of its stream, waits for the caller. That wait has no timeout.
 func (c *Call) isBehindCaller() bool {

@@ -26,7 +26,7 @@ func (s *harness) tooLong(q sentRequest, length int) {
 	s.deliver(q.to, message.Response{ID: q.ID, Outcome: message.Done, Length: length})
 }
 
-func TestLongReplyWaitsForRoomAndKeepsItsPlace(t *testing.T) {
+func TestLongReplyWaitsForMemoryAndKeepsItsPlace(t *testing.T) {
 	s := newLargeHarness(t)
 	var lacks []int
 	read := s.submit(limited(get("k"), &lacks))[0]
@@ -94,7 +94,7 @@ func TestLongReplyOfADividedPartReachesTheCaller(t *testing.T) {
 	}
 }
 
-func TestUnreservedWriteIsNotSentBeforeItHasRoom(t *testing.T) {
+func TestUnreservedWriteIsNotSentBeforeItHasMemory(t *testing.T) {
 	s := newLargeHarness(t)
 	var lacks []int
 	pop := limited(&Call{Ops: []store.Op{{Kind: store.Delete, Key: []byte("k"), ReturnOld: true}}, Unreserved: true}, &lacks)
