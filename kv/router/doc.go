@@ -5,6 +5,21 @@
 // errors and guarantees. All decisions are made by an [Actor], which is deterministic and also runs in the simulator.
 // A [Client] wraps one for goroutines.
 //
+// # The path of a write
+//
+//  1. Put in package client builds a [Call], and waits for it in [Client.Run]. For a SET, conn.execute in kv/server/resp builds
+//     the call, and conn.submit passes it on with the other commands that have arrived.
+//  2. [Client.Submit] queues the call for the actor. [Actor.Receive] takes it, and Actor.submit validates it.
+//  3. Actor.route finds the partition of its key. When no earlier call of its stream is in the way, partition.enqueue queues it.
+//     The calls of a Redis connection are a stream, and may first wait for Actor.startRuns. A Put has no stream.
+//  4. [Actor.Flush] calls partition.sendQueued, which searches for the leader if that is unknown. Otherwise partition.sendFrom
+//     combines the calls of streams into a batch, gives the write its serial, and passes it to partition.send.
+//  5. The leader's Peer.receiveCommand in raft/peer gets the request. The peer responds when it has applied the command.
+//  6. Actor.receive finds the call of the response. partition.handleResponse acts on the leader's answer,
+//     partition.handleReply on the store's verdict, and partition.handleResults on the results. Each may send the call again.
+//  7. Actor.finish ends the call, or the members of the batch, and calls Done. That wakes Client.Run, or the writer of the
+//     Redis connection, which sends the reply.
+//
 // # The stages of a call
 //
 // A [Call] is in exactly one stage, and in no queue except the queue of that stage. Call.begin puts it in routing, and
