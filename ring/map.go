@@ -185,7 +185,7 @@ type Member struct {
 	// ForceHeal means that an operator lets the rebuilding of this failed member's replicas fill other nodes. It ends when
 	// the member works again, and is false below feature level 18.
 	ForceHeal bool
-	// LeftBehind means that the member's disk has stayed full while other nodes had ample room. It gives up its roles, and
+	// LeftBehind means that the member's disk has stayed full while other nodes had ample space. It gives up its roles, and
 	// its groups accept writes without it. Its Downtime increases until space returns. It is false below feature level 18.
 	LeftBehind bool
 }

@@ -152,7 +152,7 @@ func (p *placement) leastLoaded(partition, round int) int {
 	return best
 }
 
-// rebalance moves replicas from members that are over quota to members that have room. If all members are in one zone,
+// rebalance moves replicas from members that are over quota to members that are below it. If all members are in one zone,
 // this always succeeds, because the fuller of two members holds a partition that the other does not.
 func (p *placement) rebalance() {
 	for partition := range p.owners {
@@ -188,7 +188,7 @@ func (p *placement) replacement(partition, member int) (other int, found bool) {
 
 // assignLeaders moves each partition's preferred leader to the front of its owners. It picks the first owner in ring
 // order that is below the leader quota. If all owners have reached the quota, it reassigns other partitions to make
-// room.
+// one of them eligible.
 func (p *placement) assignLeaders() {
 	l := leaders{
 		placement: p,
@@ -220,7 +220,7 @@ func (l *leaders) choose(partition int) {
 	free := func(member int) bool { return l.count[member] < l.quota }
 	i := slices.IndexFunc(owners, free)
 	if i < 0 {
-		i = slices.IndexFunc(owners, l.makeRoom)
+		i = slices.IndexFunc(owners, l.shedLeadership)
 	}
 	l.promote(partition, max(i, 0))
 }
@@ -235,10 +235,10 @@ func (l *leaders) promote(partition, i int) {
 // A handover makes the owner at index i the preferred leader of a partition.
 type handover struct{ partition, i int }
 
-// makeRoom tries to make member lead one partition fewer, and reports whether it succeeded. It hands a partition to an
+// shedLeadership tries to make member lead one partition fewer, and reports whether it succeeded. It hands a partition to an
 // owner that is below the quota, or to an owner that can hand one over in turn. A breadth-first search finds the
 // shortest such chain.
-func (l *leaders) makeRoom(member int) bool {
+func (l *leaders) shedLeadership(member int) bool {
 	reached := make(map[int]handover) // keyed by the member that takes over
 	queue := []int{member}
 	for len(queue) > 0 {

@@ -329,7 +329,7 @@ func (a *Actor) askAfter(p *part, pause time.Duration) {
 	p.dueAt = a.now + pause
 }
 
-// mayBegin reports whether there is room to copy another partition from its target.
+// mayBegin reports whether another partition may be copied from its target.
 func (a *Actor) mayBegin(p *part) bool {
 	return len(a.copying) < maxCopying && !slices.ContainsFunc(a.copying, func(other *part) bool { return other.target == p.target })
 }

@@ -11,9 +11,9 @@ import (
 // A backup may share its disk with a node, which syncs every write. If the backup flushed or freed hundreds of
 // megabytes at once, the node's sync would have to wait for that. So a backup does both in small steps.
 const (
-	writeStep   = 256 << 10
-	freeStep    = 1 << 20
-	freeingRest = time.Millisecond
+	writeStep    = 256 << 10
+	freeStep     = 1 << 20
+	freeingPause = time.Millisecond
 )
 
 // A steadyWriter appends to an empty file, and flushes the data to the disk every writeStep bytes.
@@ -50,7 +50,7 @@ func NewScratch(dir string) (Scratch, error) {
 // Close frees the file's space gradually.
 func (s Scratch) Close() error {
 	size, err := s.Seek(0, io.SeekEnd)
-	for ; err == nil && size > freeStep; time.Sleep(freeingRest) {
+	for ; err == nil && size > freeStep; time.Sleep(freeingPause) {
 		size -= freeStep
 		err = s.Truncate(size)
 	}

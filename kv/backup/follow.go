@@ -14,7 +14,7 @@ import (
 // An actor that follows a cluster continues the logs of an earlier copy, and never fetches a snapshot. It repeats the
 // steps of a backup: it reads every partition, copies the logs up to those reads, and closes a cut. The cut is the
 // stamp of the newest command, and not of the newest entry. Closing a stamp may itself append an entry, so an idle
-// cluster would otherwise never come to rest.
+// cluster would otherwise never become idle.
 
 // A Recorder stores what an [Actor] copies, for an archive. Its errors end the actor.
 type Recorder interface {
@@ -63,7 +63,7 @@ const missedPatience = 5 * time.Second
 type follower struct {
 	wanted    raft.Stamp    // the stamp that the next cut must include
 	reached   raft.Stamp    // the last cut
-	resting   bool          // the last cut is complete, and the next has not begun
+	paused    bool          // the last cut is complete, and the next has not begun
 	beganAt   time.Duration // when the reads of the current or last cut were first sent
 	beganWall time.Time
 }
@@ -85,10 +85,10 @@ func (a *Actor) beginCutIfDue() {
 	if f.wanted > f.reached {
 		interval = a.config.Following.Interval
 	}
-	if !f.resting || a.now < f.beganAt+interval {
+	if !f.paused || a.now < f.beganAt+interval {
 		return
 	}
-	f.resting, f.beganAt, f.beganWall = false, a.now, a.ctx.Wall()
+	f.paused, f.beganAt, f.beganWall = false, a.now, a.ctx.Wall()
 	a.cuts++ // answers to earlier reads prove nothing about this time
 	a.askForMap()
 	for _, p := range a.parts {
@@ -161,7 +161,7 @@ func (a *Actor) needsNoClosing(p *part) bool {
 // reachCut reports the complete cut.
 func (a *Actor) reachCut() {
 	f := &a.follower
-	f.reached, f.resting, a.cut = a.cut, true, 0
+	f.reached, f.paused, a.cut = a.cut, true, 0
 	if err := a.config.Following.Reached(f.reached, f.beganWall); err != nil {
 		a.end(Cut{}, err)
 	}

@@ -17,7 +17,7 @@ type List struct {
 
 type listEnds struct{ front, back listEnd }
 
-func (l *List) hasRoomAt(e listEnd, bytes int) bool { return l.fitsPage(e.count+1, len(e.page)+bytes) }
+func (l *List) fitsAt(e listEnd, bytes int) bool { return l.fitsPage(e.count+1, len(e.page)+bytes) }
 
 // Type returns [ListType].
 func (*List) Type() Type { return ListType }
@@ -159,12 +159,12 @@ func (l *List) Insert(i int, element []byte) {
 	bytes := len(head) + len(element)
 	switch {
 	case i == 0 && l.useEnds():
-		if !l.hasRoomAt(l.front, bytes) {
+		if !l.fitsAt(l.front, bytes) {
 			l.storeFront()
 		}
 		l.push(&l.front, head, element)
 	case i == l.Len() && l.useEnds():
-		if !l.hasRoomAt(l.back, bytes) {
+		if !l.fitsAt(l.back, bytes) {
 			l.storeBack()
 		}
 		l.push(&l.back, head, element)

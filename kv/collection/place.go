@@ -147,7 +147,7 @@ func (t *tree) resizableLeaf(at *place, moreElements, moreBytes int) *node {
 	switch {
 	case resized.count == 0 || !t.fitsPage(resized.count, resized.bytes):
 		return nil
-	case at.depth > 0 && !t.owner.undo.hasRoomFor(at.depth):
+	case at.depth > 0 && !t.owner.undo.canSave(at.depth):
 		return nil
 	case moreBytes < 0 && t.fitsNeighbor(row, child, &resized):
 		return nil

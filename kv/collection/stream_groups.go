@@ -47,7 +47,7 @@ func (d *decoder) pending(id StreamID) PendingEntry {
 }
 
 // prefix returns the common name prefix of the elements with a kind and the given group and consumer numbers. Its
-// capacity has room for an ID.
+// capacity is enough for an ID.
 func prefix(kind byte, numbers ...uint64) []byte {
 	return appendNumbers(append(make([]byte, 0, 48), kind), numbers...)
 }

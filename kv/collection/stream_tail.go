@@ -33,7 +33,7 @@ func (s *Stream) lastBlock() block {
 	return s.blockAt(s.tree.Len() - 1)
 }
 
-// extendLastBlock adds an entry to b, which is the last block and has room for it.
+// extendLastBlock adds an entry to b, which is the last block and has space for it.
 func (s *Stream) extendLastBlock(b block, id StreamID, fields [][]byte) {
 	b.count++
 	if s.pageBytes() < minTailStreamBytes {

@@ -38,7 +38,7 @@ const (
 	maxSavedChildren = 2048
 	// maxSavedBranches bounds it too. Further branches are copied before they are changed, as in a clone.
 	maxSavedBranches = 32
-	// keptChildren is the room for saved children that stays allocated although the last command has used little of it.
+	// keptChildren is the capacity for saved children that stays allocated although the last command has used little of it.
 	keptChildren = 64
 )
 
@@ -104,7 +104,7 @@ func (z *SortedSet) edit(u *Undo) *SortedSet {
 	return &both.set
 }
 
-// save makes sure that b can be restored. It reports false if there is no room for it.
+// save makes sure that b can be restored. It reports false if the limit is reached.
 func (u *Undo) save(b *branch) bool {
 	if b.edit == u.edit {
 		return true
@@ -117,7 +117,7 @@ func (u *Undo) save(b *branch) bool {
 	return true
 }
 
-// saveChild makes sure that one child of b can be restored. It reports false if there is no room for it.
+// saveChild makes sure that one child of b can be restored. It reports false if the limit is reached.
 func (u *Undo) saveChild(b *branch, i int) bool {
 	if b.edit == u.edit {
 		return true
@@ -129,8 +129,8 @@ func (u *Undo) saveChild(b *branch, i int) bool {
 	return true
 }
 
-// hasRoomFor reports whether n more children can be saved. A nil Undo saves nothing, and always has room.
-func (u *Undo) hasRoomFor(n int) bool { return u == nil || len(u.children)+n <= maxSavedChildren }
+// canSave reports whether n more children can be saved. A nil Undo saves nothing, and has no limit.
+func (u *Undo) canSave(n int) bool { return u == nil || len(u.children)+n <= maxSavedChildren }
 
 // Mark returns a position for Rollback, which is zero if nothing is saved. It must not be taken between an [Edit] and the
 // changes of its result.

@@ -45,7 +45,7 @@ func (r *round) balance() {
 
 func (r *round) planBalance() []balance.Change {
 	b := &r.balancing
-	c := balance.Survey(r.m, r.goal, r.statusOf)
+	c := balance.NewCluster(r.m, r.goal, r.statusOf)
 	c.BusyCalls = r.config.BusyCalls
 	for i := range c.Nodes {
 		planned, n := &c.Nodes[i], r.nodes[c.Nodes[i].ID]
@@ -97,7 +97,7 @@ func (r *round) balanceGrowth() {
 	if r.steps.Resize.Kind != directory.MoveKeys {
 		return
 	}
-	count, sizes, ruled := r.m.Resize.Partitions, rules.NewSurvey(r.m, r.goal, r.statusOf).Sizes, map[int]uint64{}
+	count, sizes, ruled := r.m.Resize.Partitions, rules.NewInputs(r.m, r.goal, r.statusOf).Sizes, map[int]uint64{}
 	for rule := range r.steps.Resize.Rules.All() {
 		ruled[ring.Partition(rule.Slot, count)] += sizes[rule.Prefix].Bytes
 	}
@@ -112,17 +112,17 @@ func (r *round) isException(p int, id ring.NodeID) bool {
 	return (isListed || r.balancing.history.HasPlanned(balance.Replica{Partition: p, Node: id})) && !r.needsReplica(p)
 }
 
-// withdrawStalled takes back an optional move that cannot begin, because its destination has filled or failed. The next plan
+// cancelStalledMoves cancels the optional moves that cannot begin, because their destinations have filled or failed. The next plan
 // then starts from where the replicas really are. An operator's move keeps waiting.
-func (r *round) withdrawStalled() {
+func (r *round) cancelStalledMoves() {
 	before := r.balancing.stalled
 	r.balancing.stalled = map[balance.Replica]time.Duration{}
-	if len(r.m.Moves)+len(r.steps.Moves) > 0 { // they may make the room
+	if len(r.m.Moves)+len(r.steps.Moves) > 0 { // they may free enough capacity
 		return
 	}
 	for p := range r.m.Span() {
 		for _, id := range ring.Without(r.goal.Owners[p], r.m.Owners[p]) {
-			if r.needsReplica(p) || !r.mayWithdraw(p, id) {
+			if r.needsReplica(p) || !r.mayCancelMove(p, id) {
 				continue
 			}
 			reason := r.cannotReceive(p, id)
@@ -135,7 +135,7 @@ func (r *round) withdrawStalled() {
 			replica := balance.Replica{Partition: p, Node: id}
 			r.balancing.stalled[replica] = before[replica] + r.elapsed
 			if before[replica] >= r.patience(p, id) && r.steps.Balance == nil {
-				r.withdraw(replica, reason)
+				r.cancelMove(replica, reason)
 			}
 		}
 	}
@@ -150,8 +150,8 @@ func (r *round) patience(p int, id ring.NodeID) time.Duration {
 	return r.config.Stable / 2
 }
 
-// mayWithdraw reports whether a plan is the reason for a replica. A plan may also have returned it to its place on the ring.
-func (r *round) mayWithdraw(p int, id ring.NodeID) bool {
+// mayCancelMove reports whether a plan is the reason for a replica. A plan may also have returned it to its place on the ring.
+func (r *round) mayCancelMove(p int, id ring.NodeID) bool {
 	if slices.Contains(r.m.Balance.Exceptions, ring.Exception{Partition: p, To: id, Manual: true}) { // an operator wants it to lead
 		return false
 	}
@@ -163,7 +163,7 @@ func (r *round) mayWithdraw(p int, id ring.NodeID) bool {
 	return r.balancing.history.HasPlanned(balance.Replica{Partition: p, Node: id})
 }
 
-func (r *round) withdraw(replica balance.Replica, reason string) {
+func (r *round) cancelMove(replica balance.Replica, reason string) {
 	p := replica.Partition
 	for _, owner := range ring.Without(r.m.Owners[p], r.goal.Owners[p]) {
 		isLeftByHand := func(e ring.Exception) bool { return e.Partition == p && e.From == owner && e.Manual }

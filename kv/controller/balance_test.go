@@ -199,7 +199,7 @@ func TestSmallNewcomerGetsWhatFits(t *testing.T) {
 	w.wantSettled()
 }
 
-func TestHealingGoesWhereRoomIs(t *testing.T) {
+func TestHealingGoesToNodesWithCapacity(t *testing.T) {
 	w := newBalancedModel(t, "aaaaaa", 20)
 	w.size, w.limits[1], w.limits[2] = 100, 2000, 2000
 	w.settle()
@@ -218,7 +218,7 @@ func TestHealingGoesWhereRoomIs(t *testing.T) {
 	}
 }
 
-func TestStalledMoveIsWithdrawnUnlessManual(t *testing.T) {
+func TestStalledMoveIsCanceledUnlessManual(t *testing.T) {
 	for _, isManual := range []bool{false, true} {
 		w := newBalancedModel(t, "abcabc", 20)
 		from := w.m.Owners[0][0]
@@ -232,8 +232,8 @@ func TestStalledMoveIsWithdrawnUnlessManual(t *testing.T) {
 	}
 }
 
-// Both replicas are still in their old places. A plan has sent one to a node without room, and an operator has moved the other.
-func TestWithdrawalDoesNotUndoAManualMove(t *testing.T) {
+// Both replicas are still in their old places. A plan has sent one to a node without free capacity, and an operator has moved the other.
+func TestCancelingDoesNotUndoAManualMove(t *testing.T) {
 	w := newBalancedModel(t, "aaaaaa", 20)
 	owners := w.m.Owners[0]
 	others := ring.Without([]ring.NodeID{1, 2, 3, 4, 5, 6}, owners)
@@ -246,17 +246,17 @@ func TestWithdrawalDoesNotUndoAManualMove(t *testing.T) {
 	}
 }
 
-func TestCacheMakesRoomForBacklog(t *testing.T) {
+func TestCacheEvictsForBacklog(t *testing.T) {
 	w := newBalancedModel(t, "aaaaaa", 0)
 	w.addBacklogs(1, 420)
 	report, evicts := w.alter, false
 	w.alter = func(s *wire.NodeStatus) {
 		report(s)
-		makesRoom := func(id ring.NodeID) bool { return evicts && w.controller.reservations[id].Bytes == 420 }
+		evictsForIt := func(id ring.NodeID) bool { return evicts && w.controller.reservations[id].Bytes == 420 }
 		for i := range s.Replicas {
 			summary, p := &s.Replicas[i].Summary, wire.Partition(s.Replicas[i].Group)
 			summary.Evicted, summary.Eviction = 1, string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
-			if w.extra[p] == 0 && !slices.ContainsFunc(w.m.Owners[p], makesRoom) {
+			if w.extra[p] == 0 && !slices.ContainsFunc(w.m.Owners[p], evictsForIt) {
 				summary.MemoryBytes, summary.EvictableBytes = 110, 110
 			}
 		}

@@ -280,7 +280,7 @@ func (c *Controller) decide(ctx actors.Context) {
 		r.moveReplicas()
 		r.placeLeaders()
 		r.raiseLevel()
-		if r.steps.Balance == nil { // otherwise they would judge the room in an outdated goal
+		if r.steps.Balance == nil { // otherwise they would judge the free capacity in an outdated goal
 			r.resize()
 			r.followRules()
 			r.balanceGrowth()

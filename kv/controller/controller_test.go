@@ -232,7 +232,7 @@ func TestOthersStandInForFullNode(t *testing.T) {
 	w.full = 0
 	w.run(Default().Backoff)
 	if len(w.waits) > 0 {
-		t.Errorf("when it has room again: %v", w.waits)
+		t.Errorf("when it has capacity again: %v", w.waits)
 	}
 }
 

@@ -10,14 +10,14 @@ import (
 )
 
 // A full disk stops all partitions of its node from growing, so that their data keeps all its copies. If it stays full while
-// other nodes have ample room, that is worse than the node's death. The controller then marks the member as left behind: see
+// other nodes have ample space, that is worse than the node's death. The controller then marks the member as left behind: see
 // [ring.Member.LeftBehind]. Only the states of the disks decide, because no node knows what has filled its volume.
 
 // A diskHistory is what the controller remembers about the space on one member's disk.
 type diskHistory struct {
 	known bool           // the node has reported to this controller
 	state wire.DiskState // the last report, which also holds while the node restarts
-	// fullFor is for how long the disk has been full, and freeFor is for how long it has had room since. Brief room does not
+	// fullFor is for how long the disk has been full, and freeFor is for how long it has had free space since. A brief recovery does not
 	// reset fullFor, because each compaction frees a little.
 	fullFor, freeFor time.Duration
 }
@@ -26,7 +26,7 @@ func (h *diskHistory) isFull() bool { return h.state >= wire.DiskFull }
 
 func (h *diskHistory) isExhausted() bool { return h.state >= wire.DiskExhausted }
 
-// fullPeriod is how long a disk must be full before its node is left behind, and how long it must have ample room before
+// fullPeriod is how long a disk must be full before its node is left behind, and how long it must have ample space before
 // the node counts again.
 func (r *round) fullPeriod() time.Duration { return r.config.Stable / 2 }
 
@@ -73,7 +73,7 @@ func (r *round) isLeftBehind(n *node) bool {
 
 // isFullAlone reports whether the disks are in states that leave n behind if they last.
 func (r *round) isFullAlone(n *node) bool {
-	return n.space.isFull() && r.majorityHasRoom(n) && !r.fillsWithOthers(n, wire.DiskLow) && !r.isBeingRelieved(n)
+	return n.space.isFull() && r.majorityHasSpace(n) && !r.fillsWithOthers(n, wire.DiskLow) && !r.isBeingRelieved(n)
 }
 
 // awaitsMark reports whether any member is about to be left behind.
@@ -85,7 +85,7 @@ func (r *round) awaitsMark() bool {
 }
 
 // isBeingRelieved reports whether n is one of several full nodes whose keys are moving to more partitions, and still has the
-// space for that move. The new nodes of a full cluster have ample room, but the old nodes stay full for a while.
+// space for that move. The new nodes of a full cluster have ample space, but the old nodes stay full for a while.
 func (r *round) isBeingRelieved(n *node) bool {
 	grows := r.m.Resizing() && r.m.Resize.Partitions > r.m.Partitions()
 	hasSlack := n.space.state == wire.DiskFull && n.status.Disk.Spare > 1
@@ -93,7 +93,7 @@ func (r *round) isBeingRelieved(n *node) bool {
 	return grows && hasSlack && slices.ContainsFunc(r.memberIDs(), isShortToo)
 }
 
-// hasRecovered reports whether a node that was left behind has room again, and has caught up. A disk that is still nearly
+// hasRecovered reports whether a node that was left behind has free space again, and has caught up. A disk that is still nearly
 // full has to wait longer, because each relapse makes writes fail for a moment.
 func (r *round) hasRecovered(n *node) bool {
 	needed := r.fullPeriod()
@@ -109,16 +109,16 @@ func (r *round) hasRecovered(n *node) bool {
 	return n.space.freeFor >= needed && !slices.ContainsFunc(r.m.PartitionsOf(n.ID), isBehind)
 }
 
-// majorityHasRoom reports whether a majority of the owners has ample room in any partition of n. Any room is enough beside
+// majorityHasSpace reports whether a majority of the owners has ample space in any partition of n. Any free space is enough beside
 // an exhausted disk, which is about to fail anyway.
-func (r *round) majorityHasRoom(n *node) bool {
+func (r *round) majorityHasSpace(n *node) bool {
 	worst := wire.DiskOK
 	if n.space.isExhausted() {
 		worst = wire.DiskLow
 	}
-	hasRoom := func(id ring.NodeID) bool { return r.nodes[id].serves() && r.nodes[id].space.state <= worst }
+	hasSpace := func(id ring.NodeID) bool { return r.nodes[id].serves() && r.nodes[id].space.state <= worst }
 	return slices.ContainsFunc(r.ownerSets(n), func(owners []ring.NodeID) bool {
-		return 2*len(filter(owners, hasRoom)) > len(owners)
+		return 2*len(filter(owners, hasSpace)) > len(owners)
 	})
 }
 
@@ -145,7 +145,7 @@ func (r *round) ownerSets(n *node) (sets [][]ring.NodeID) {
 }
 
 // downtimeAfter returns the downtime of a node that has been serving for another period. A node that is left behind uses
-// up its grace period while its disk is full, and regains none of it until ample room has lasted.
+// up its grace period while its disk is full, and regains none of it until ample space has lasted.
 func (r *round) downtimeAfter(n *node, served time.Duration) time.Duration {
 	switch h := &n.space; {
 	case !n.LeftBehind || (h.state == wire.DiskOK && h.freeFor >= r.fullPeriod()):

@@ -67,7 +67,7 @@ func TestDiskStatesThatLeaveANodeBehind(t *testing.T) {
 	}{
 		{"full for a moment", 3, diskStates{1: full}, nil},
 		{"another disk is nearly full", 20, diskStates{1: full, 2: low}, nil},
-		{"the others have ample room", 2, diskStates{1: full}, []ring.NodeID{1}},
+		{"the others have ample space", 2, diskStates{1: full}, []ring.NodeID{1}},
 		{"the others fill later", 20, diskStates{1: full, 2: low, 3: low}, []ring.NodeID{1}},
 		{"all are full", 2, diskStates{1: full, 2: full, 3: full}, nil},
 		{"the others recover", 2, diskStates{1: full}, []ring.NodeID{1}},
@@ -88,7 +88,7 @@ func TestOwnersOfALargePartitionFillTogether(t *testing.T) {
 	w := newModelOf(t, 16, "", "", "", "", "", "", "")
 	owners := w.m.Owners[0]
 	w.runWithDisks(grace/2, diskStates{owners[0]: wire.DiskFull, owners[1]: wire.DiskLow, owners[2]: wire.DiskLow})
-	w.wantLeftBehind("the other nodes have ample room")
+	w.wantLeftBehind("the other nodes have ample space")
 
 	report := w.alter
 	w.alter = func(s *wire.NodeStatus) {
@@ -120,7 +120,7 @@ func TestNodeThatIsLeftBehindLimitsNoChangeOfTheCount(t *testing.T) {
 	w := newModelOf(t, 4, "", "", "")
 	answers := map[ring.NodeID]wire.NodeStatus{2: {Disk: wire.DiskStatus{State: wire.DiskFull}}}
 	if len(ResizeShortages(w.m, 1, answers)) == 0 {
-		t.Error("a full disk has room for fewer partitions")
+		t.Error("a full disk has space for fewer partitions")
 	}
 	w.runWithDisks(grace/2, diskStates{2: wire.DiskFull})
 	if shortages := ResizeShortages(w.m, 1, answers); len(shortages) > 0 {

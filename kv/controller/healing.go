@@ -22,7 +22,7 @@ const HealingShare = balance.HealingShare
 // sameLoad is the difference up to which two nodes count as equally full. Machines of one type report slightly different sizes.
 const sameLoad = 0.02
 
-// Withheld tells the controller's node which replicas healing has no room for. It is sent whenever they change.
+// Withheld tells the controller's node which replicas healing has no capacity for. It is sent whenever they change.
 type Withheld []wire.Withheld
 
 // lost reports whether a node should hold replicas, but cannot provide its replica of partition p.
@@ -46,7 +46,7 @@ func (r *round) healedNodes(p int, id ring.NodeID) []ring.NodeID {
 	if len(r.deaths.nodes) > 0 && (lacksReplica || !r.deaths.goalBefore.Owns(id, p)) {
 		return r.deaths.nodes
 	}
-	// A node that has just returned may have room for the missing replica, but balancing chooses it only once it is stable.
+	// A node that has just returned may have capacity for the missing replica, but balancing chooses it only once it is stable.
 	if lacksReplica && !slices.Contains(r.deaths.recovering, id) {
 		return r.deaths.recovering
 	}
@@ -90,18 +90,18 @@ func deathsIn(m ring.Map) (d deaths) {
 	return d
 }
 
-// keepsRoom reports whether a new replica of partition p on a node is subject to [HealingShare].
-func (r *round) keepsRoom(p int, id ring.NodeID) bool {
+// keepsHeadroom reports whether a new replica of partition p on a node is subject to [HealingShare].
+func (r *round) keepsHeadroom(p int, id ring.NodeID) bool {
 	relievesFullNode := !r.needsReplica(p) && r.mustMove(p, max(balance.OptionalShare, r.load(id)))
 	return len(r.unforced(p, id)) > 0 && !relievesFullNode && !r.othersFillFirst(id)
 }
 
-// withholds reports whether automatic healing leaves a new replica of partition p off a node, to keep room for writes.
+// withholds reports whether automatic healing leaves a new replica of partition p off a node, to keep capacity for writes.
 func (r *round) withholds(p int, id ring.NodeID) bool {
-	return r.load(id, r.withPrior(p, id)...) > HealingShare && r.keepsRoom(p, id)
+	return r.load(id, r.withPrior(p, id)...) > HealingShare && r.keepsHeadroom(p, id)
 }
 
-// withPrior returns p and the partitions that have a prior claim to a node's room. Mere rebalancing yields to lost replicas.
+// withPrior returns p and the partitions that have a prior claim to a node's capacity. Mere rebalancing yields to lost replicas.
 func (r *round) withPrior(p int, id ring.NodeID) []int {
 	if r.needsReplica(p) {
 		return []int{p}
@@ -155,7 +155,7 @@ func (r *round) diskLoad(id ring.NodeID, more ...int) float64 {
 }
 
 // othersFillFirst reports whether all nodes that share a partition with a node are above [HealingShare], and as full as
-// that node would be with all its replicas. Withholding a replica then gains no room for writes. An example is a node that
+// that node would be with all its replicas. Withholding a replica then gains no capacity for writes. An example is a node that
 // joins two nearly full survivors.
 func (r *round) othersFillFirst(id ring.NodeID) bool {
 	if answer, known := r.ledger.othersFillFirst[id]; known {
@@ -194,15 +194,15 @@ func (r *round) targeted(id ring.NodeID) []int {
 	return r.ledger.targeted[id]
 }
 
-// findWithheld lists the lost replicas that have not begun to move, and for which lacksRoom is true.
-func (r *round) findWithheld(lacksRoom func(p int, id ring.NodeID) bool) (list Withheld) {
+// findWithheld lists the lost replicas that have not begun to move, and for which lacksCapacity is true.
+func (r *round) findWithheld(lacksCapacity func(p int, id ring.NodeID) bool) (list Withheld) {
 	partitions := map[ring.NodeID][]int{}
 	for p := range r.m.Owners {
 		if !r.needsReplica(p) {
 			continue
 		}
-		blocked := filter(r.uncounted(p), func(id ring.NodeID) bool { return len(r.healedNodes(p, id)) > 0 && lacksRoom(p, id) })
-		// A working replica stays until its own destination has room, so it is not missing.
+		blocked := filter(r.uncounted(p), func(id ring.NodeID) bool { return len(r.healedNodes(p, id)) > 0 && lacksCapacity(p, id) })
+		// A working replica stays until its own destination has capacity, so it is not missing.
 		staying := filter(r.leaving(p), func(id ring.NodeID) bool { return !r.lost(r.nodes[id], p) })
 		for _, id := range blocked[:max(len(blocked)-len(staying), 0)] {
 			partitions[id] = append(partitions[id], p)

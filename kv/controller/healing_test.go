@@ -87,7 +87,7 @@ func (list Withheld) count() (replicas int) {
 	return replicas
 }
 
-func TestHealingLeavesRoom(t *testing.T) {
+func TestHealingLeavesHeadroom(t *testing.T) {
 	isOnNode5 := func(owners []ring.NodeID) bool { return slices.Contains(owners, 5) && !slices.Contains(owners, 6) }
 	for _, c := range []struct {
 		name, zones string
@@ -96,7 +96,7 @@ func TestHealingLeavesRoom(t *testing.T) {
 		peak        uint64
 		missing     int
 	}{
-		{"ample room", "aabbcc", 50, func(w *filledModel) { w.setDown(6) }, 800, 0},
+		{"ample capacity", "aabbcc", 50, func(w *filledModel) { w.setDown(6) }, 800, 0},
 		{"a node", "aabbcc", 60, func(w *filledModel) { w.setDown(6) }, 840, 2},
 		{"a node, while a partition has not replayed its log", "aabbcc", 60, func(w *filledModel) {
 			w.alter = func(s *wire.NodeStatus) {
@@ -220,7 +220,7 @@ func TestPredictWithheldAfterTheLossOfAZone(t *testing.T) {
 }
 
 // A group of four drops its dead owner before it gets the new replica, which must still count as healing.
-func TestSecondDeathLeavesRoom(t *testing.T) {
+func TestSecondDeathLeavesHeadroom(t *testing.T) {
 	w := newFilledModel(t, "aaabbbcc", 1)
 	w.configure(ring.Settings{Replicas: 4})
 	w.size = 60
@@ -231,7 +231,7 @@ func TestSecondDeathLeavesRoom(t *testing.T) {
 	}
 }
 
-func TestMissingReplicasLeaveRoomBesideOneDeadNode(t *testing.T) {
+func TestMissingReplicasLeaveHeadroomBesideOneDeadNode(t *testing.T) {
 	w := newFilledModel(t, "aaaaaa", 75)
 	w.setDown(6)
 	w.configure(ring.Settings{Replicas: 4})
@@ -241,8 +241,8 @@ func TestMissingReplicasLeaveRoomBesideOneDeadNode(t *testing.T) {
 }
 
 // Healing does what was predicted, and the dead node's return reverses it.
-// A group of four drops its dead owner. When that node returns, an exception gives its place to a node without room.
-func TestMissingReplicaLeavesRoomAfterTheDeadNodeReturns(t *testing.T) {
+// A group of four drops its dead owner. When that node returns, an exception gives its place to a node without capacity.
+func TestMissingReplicaLeavesHeadroomAfterTheDeadNodeReturns(t *testing.T) {
 	w := newFilledModel(t, "aaaaa", 60)
 	w.configure(ring.Settings{Replicas: 4, Grace: 18 * time.Second})
 	w.setDown(5)
@@ -288,7 +288,7 @@ func TestPredictWithheld(t *testing.T) {
 	}
 }
 
-// After the death of node 2, node 3 should take over one partition from it and another from node 1, and has room for one.
+// After the death of node 2, node 3 should take over one partition from it and another from node 1, and has capacity for one.
 func TestLostReplicaComesBeforeRebalancing(t *testing.T) {
 	w := newFilledModel(t, "aaabbbccc", 100)
 	w.down = []ring.NodeID{2}

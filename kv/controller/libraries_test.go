@@ -10,7 +10,7 @@ import (
 )
 
 // Three nodes hold all partitions, so more partitions add only copies of the libraries.
-func TestMorePartitionsNeedRoomForLibraries(t *testing.T) {
+func TestMorePartitionsNeedMemoryForLibraries(t *testing.T) {
 	const mib = 1 << 20
 	w := newModelOf(t, 1, "", "", "")
 	for _, row := range []struct {

@@ -48,10 +48,10 @@ func (r *round) moveReplicas() {
 	}
 	if !r.statesChange && r.steps.Balance == nil && r.now-r.goalSince >= r.config.Debounce {
 		r.beginMoves(misplaced, incoming)
-		r.withdrawStalled()
+		r.cancelStalledMoves()
 	}
-	r.reserveRoom(misplaced)
-	r.withheld = r.findWithheld(func(p int, id ring.NodeID) bool { return r.lacksRoom(p, id) != "" })
+	r.reserveCapacity(misplaced)
+	r.withheld = r.findWithheld(func(p int, id ring.NodeID) bool { return r.lacksCapacity(p, id) != "" })
 }
 
 func (r *round) beginMoves(misplaced []group, incoming map[ring.NodeID]int) {
@@ -139,12 +139,12 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 	target := r.target(g.p)
 	coming, going := ring.Without(target, g.owners), ring.Without(g.owners, target)
 	to, zone := slices.Clone(g.owners), ""
-	hasRoom := func(id ring.NodeID) bool { return r.lacksRoom(g.p, id) == "" }
-	if len(g.owners) > len(target) && !slices.ContainsFunc(coming, hasRoom) {
-		coming = nil // dropping the surplus replicas first makes room
+	hasCapacity := func(id ring.NodeID) bool { return r.lacksCapacity(g.p, id) == "" }
+	if len(g.owners) > len(target) && !slices.ContainsFunc(coming, hasCapacity) {
+		coming = nil // dropping the surplus replicas first frees capacity
 	}
 	dead := filter(going, r.dead)
-	if len(g.owners)-len(dead) >= safeVoters && len(dead) > 0 && !slices.ContainsFunc(coming, hasRoom) {
+	if len(g.owners)-len(dead) >= safeVoters && len(dead) > 0 && !slices.ContainsFunc(coming, hasCapacity) {
 		coming = nil // see dropsFirst
 	}
 	if len(coming) > 0 {
@@ -207,7 +207,7 @@ func (r *round) cannotReceive(p int, id ring.NodeID) string {
 	case replica.Stopped != "":
 		return fmt.Sprintf("its replica on node %d is not running: %s", id, replica.Stopped)
 	}
-	return r.lacksRoom(p, id)
+	return r.lacksCapacity(p, id)
 }
 
 // continueMove finishes a completed move, cancels a move that should not continue, or asks the leader to carry it out.

@@ -12,7 +12,7 @@ import (
 // PredictWithheld returns the replicas that automatic healing would withhold on the way from m to its target placement goal.
 // To ask about a failure, mark its nodes as dead in m. A node that has not answered counts as unlimited.
 //
-// It plays the controller's rounds as if all moves of a round ended together. Where replicas compete for the last room, the real
+// It plays the controller's rounds as if all moves of a round ended together. Where replicas compete for the last free capacity, the real
 // order of the moves can favor other replicas.
 func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) Withheld {
 	answerOf := func(id ring.NodeID) wire.NodeStatus { return answers[id] }
@@ -27,7 +27,7 @@ func PredictWithheld(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) 
 	if len(withheld) == 0 {
 		return withheld
 	}
-	// Balancing leaves a partition alone while it moves, so it may find room only now.
+	// Balancing leaves a partition alone while it moves, so it may find capacity only now.
 	r.m, r.goal = balance.PredictAfterMoves(r.m, r.goal, r.ledger.partitions, answerOf)
 	r.countGoal(&r.ledger)
 	return r.assumeMoves()
@@ -43,7 +43,7 @@ func (r *round) assumeMoves() Withheld {
 	return r.findWithheld(r.wouldWait)
 }
 
-// assumeRound reserves room for the replicas that [round.beginMoves] would add, and returns them. With many partitions it ignores
+// assumeRound reserves capacity for the replicas that [round.beginMoves] would add, and returns them. With many partitions it ignores
 // maxIncoming, which would take too many rounds.
 func (r *round) assumeRound() (begun []balance.Replica) {
 	const manyPartitions = 256
@@ -104,12 +104,12 @@ func (r *round) assumeDropped(p int, id ring.NodeID) {
 	r.nodes[id].status.Disk.Room += w.Disk
 }
 
-// wouldWait reports whether a predicted move would lack room. A move that is exempt from [HealingShare] still has a memory limit,
+// wouldWait reports whether a predicted move would lack capacity. A move that is exempt from [HealingShare] still has a memory limit,
 // and an optional move stops short of that limit.
 func (r *round) wouldWait(p int, id ring.NodeID) bool {
 	size := r.ledger.partitions[p].Memory
 	nearsLimit := r.fullness(id, size) > balance.OptionalShare && !r.evictsFor(id, p) && !r.evictsInAdvance(p, id)
-	return r.withholds(p, id) || (nearsLimit && r.lacksRoom(p, id) != "")
+	return r.withholds(p, id) || (nearsLimit && r.lacksCapacity(p, id) != "")
 }
 
 // assumeEviction returns a node to its memory limit, as far as eviction can.

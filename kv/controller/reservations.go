@@ -9,8 +9,8 @@ import (
 // A cache keeps every node at its memory limit, so only a small replica fits beside it. For a large replica, such as a queue with
 // a backlog, the controller asks the destination to evict keys in advance.
 
-// reserveRoom chooses for each node the replica for which it should evict keys. A replica that is arriving comes first.
-func (r *round) reserveRoom(misplaced []group) {
+// reserveCapacity chooses for each node the replica for which it should evict keys. A replica that is arriving comes first.
+func (r *round) reserveCapacity(misplaced []group) {
 	if !r.ledger.evicts {
 		return
 	}
@@ -32,8 +32,8 @@ func (r *round) reserveRoom(misplaced []group) {
 			continue
 		}
 		for _, id := range ring.Without(target, g.owners) {
-			lacksOnlyRoom := r.cannotReceive(g.p, id) == r.lacksRoom(g.p, id)
-			if lacksOnlyRoom && r.evictsInAdvance(g.p, id) {
+			lacksOnlyCapacity := r.cannotReceive(g.p, id) == r.lacksCapacity(g.p, id)
+			if lacksOnlyCapacity && r.evictsInAdvance(g.p, id) {
 				reserve(g.p, id)
 			}
 		}
@@ -51,7 +51,7 @@ func (r *round) deservesReservation(p int, id ring.NodeID) bool {
 	return isLarge && (isWanted || r.isException(p, id))
 }
 
-// evictsInAdvance reports whether a reservation will make room on a node for a replica of the group p.
+// evictsInAdvance reports whether a reservation will free enough memory on a node for a replica of the group p.
 func (r *round) evictsInAdvance(p int, id ring.NodeID) bool {
 	switch {
 	case !r.deservesReservation(p, id):

@@ -30,7 +30,7 @@ type ruleHistory struct {
 	candidates     []string       // the prefixes whose sizes the next round asks for
 	nextChoice     time.Duration  // no automatic rule is added before this time
 	bars           map[string]bar // by prefix
-	withdrawnUntil time.Duration  // automatic rules stay out of the layout until this time
+	suspendedUntil time.Duration  // automatic rules stay out of the layout until this time
 	resizingAt     time.Duration  // when a round last saw a change of the layout
 	review         rules.Review
 	shortlist      rules.Shortlist
@@ -71,7 +71,7 @@ func (r *round) followRules() {
 	if r.m.Layout.Rules.Len() > 0 {
 		r.pause = min(r.pause, ruleIntervals*r.config.Interval)
 	}
-	s := rules.NewSurvey(r.m, r.goal, r.statusOf)
+	s := rules.NewInputs(r.m, r.goal, r.statusOf)
 	s.Settled = r.now >= max(r.rules.resizingAt, r.startedAt)+settleTime
 	s.BusyCalls = cmp.Or(r.config.BusyCalls, balance.DefaultBusyCalls)
 	if !s.Supported {
@@ -99,7 +99,7 @@ func (r *round) followRules() {
 	switch {
 	case startsMoving:
 		step.Rules = placed
-	case !r.m.Resizing() && placed != r.m.Layout.Rules, s.LacksRoom && !r.m.Reversing() && placed != r.m.Resize.Rules:
+	case !r.m.Resizing() && placed != r.m.Layout.Rules, s.LacksCapacity && !r.m.Reversing() && placed != r.m.Resize.Rules:
 		*step = directory.ResizeStep{Kind: directory.PlaceRules, Rules: placed}
 		if r.m.Balance.Mode == ring.BalanceOn && !r.m.Resizing() {
 			r.steps.Balance = new(balance.Anticipate(r.m, r.goal, s.Project(placed), r.statusOf))
@@ -108,7 +108,7 @@ func (r *round) followRules() {
 }
 
 // chooseRules returns the rules that the map should have.
-func (r *round) chooseRules(s rules.Survey) ring.Rules {
+func (r *round) chooseRules(s rules.Inputs) ring.Rules {
 	h := &r.rules
 	r.liftBars(s)
 	undoubted := r.m.Rules.Without(h.review.Doubts) // the queues within a costly rule are measured before it leaves
@@ -139,7 +139,7 @@ func (r *round) chooseRules(s rules.Survey) ring.Rules {
 }
 
 // barRule keeps a rule from returning soon, unless it was merely unused.
-func (r *round) barRule(s rules.Survey, drop rules.Drop) {
+func (r *round) barRule(s rules.Inputs, drop rules.Drop) {
 	b := r.rules.bars[drop.Prefix]
 	switch drop.Reason {
 	case rules.Unused:
@@ -155,7 +155,7 @@ func (r *round) barRule(s rules.Survey, drop rules.Drop) {
 }
 
 // liftBars ends the bars of costly rules whose calls have changed, and forgets old bars.
-func (r *round) liftBars(s rules.Survey) {
+func (r *round) liftBars(s rules.Inputs) {
 	bars := r.rules.bars
 	maps.DeleteFunc(bars, func(_ string, b bar) bool { return b.until+maxBackoffs*r.config.Backoff <= r.now })
 	for prefix, b := range bars { // any order: the bars are independent
@@ -170,19 +170,19 @@ func (r *round) liftBars(s rules.Survey) {
 }
 
 // usableRules returns the rules of the map that the layout may have now.
-func (r *round) usableRules(s rules.Survey) ring.Rules {
+func (r *round) usableRules(s rules.Inputs) ring.Rules {
 	hasHashingClients := len(s.HashingClients) > 0
 	if hasHashingClients && r.m.Layout.Rules.Len() > 0 {
-		r.rules.withdrawnUntil = r.now + r.config.Backoff // such a program may run every few minutes
+		r.rules.suspendedUntil = r.now + r.config.Backoff // such a program may run every few minutes
 	}
 	return r.m.Rules.Without(func(rule ring.Rule) bool {
 		_, inForce := r.m.Layout.Rules.Find(rule.Prefix)
 		_, isMoving := r.m.Resize.Rules.Find(rule.Prefix)
 		switch {
-		case s.LacksRoom && !inForce && !isMoving: // another goal would start the paused change again
+		case s.LacksCapacity && !inForce && !isMoving: // another goal would start the paused change again
 			return true
 		case rule.Automatic:
-			return hasHashingClients || r.now < r.rules.withdrawnUntil
+			return hasHashingClients || r.now < r.rules.suspendedUntil
 		}
 		return hasHashingClients && !inForce
 	})

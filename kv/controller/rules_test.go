@@ -11,11 +11,11 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A queueModel is a cluster with a busy queue, whose coordinator completes every change at once if it has room.
+// A queueModel is a cluster with a busy queue, whose coordinator completes every change at once if it has capacity.
 type queueModel struct {
 	*model
 	hashingClients uint64
-	lacksRoom      bool
+	lacksCapacity  bool
 	report         related.Report
 }
 
@@ -27,7 +27,7 @@ func newQueueModel(t *testing.T) *queueModel {
 		for i := range s.Replicas {
 			s.Replicas[i].Report = w.report.Encode()
 		}
-		if z := w.m.Resize; w.lacksRoom && z.Rules.Len() > 0 {
+		if z := w.m.Resize; w.lacksCapacity && z.Rules.Len() > 0 {
 			s.Coordinator.LacksRoomFor = z.Epoch
 		} else {
 			s.Coordinator.Layout = ring.Layout{Number: z.Epoch, Epoch: z.Epoch, Count: z.Partitions, Rules: z.Rules}
@@ -64,12 +64,12 @@ func TestAutomaticRulesYieldToHashingClients(t *testing.T) {
 	w.wantRules(time.Minute, 1)
 }
 
-func TestAutomaticRuleWithoutRoomIsReversed(t *testing.T) {
+func TestAutomaticRuleWithoutCapacityIsReversed(t *testing.T) {
 	w := newQueueModel(t)
-	w.lacksRoom = true
+	w.lacksCapacity = true
 	w.command(directory.Command{Kind: directory.AutomateRules, Automatic: true})
 	w.wantRules(10*time.Second, 0)
-	w.lacksRoom = false
+	w.lacksCapacity = false
 	w.wantRules(14*time.Minute, 0)
 	w.wantRules(2*time.Minute, 1)
 	w.command(directory.Command{Kind: directory.AutomateRules})

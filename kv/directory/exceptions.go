@@ -129,7 +129,7 @@ func Except(m ring.Map, changes []ring.Exception) (ring.Balance, error) {
 	if len(changes) == 0 {
 		l.keepMovedReplicas()
 	}
-	if len(l.inForce) > ring.MaxExceptions { // room matters more than load
+	if len(l.inForce) > ring.MaxExceptions { // capacity matters more than load
 		l.inForce = slices.DeleteFunc(l.inForce, func(e ring.Exception) bool { return e.Leads() && !e.Manual })
 	}
 	if len(l.inForce) > ring.MaxExceptions {

@@ -40,7 +40,8 @@ func (d *draft) editRules(c Command) *Refusal {
 	return nil
 }
 
-// addRules adds an operator's rules. They replace the automatic rules that they overlap, or that leave no room for them.
+// addRules adds an operator's rules. They replace the automatic rules that they overlap, and further automatic rules if the
+// list would exceed [ring.MaxRules].
 func (d *draft) addRules(added ring.Rules) *Refusal {
 	list := slices.Collect(d.Rules.All())
 	for rule := range added.All() {

@@ -44,7 +44,7 @@ func (k *keeper) writeKey(it *rdb.Item) error {
 		k.writer.add(op)
 		return k.writer.endKey(op.Key)
 	}
-	if err := k.flush(); err != nil { // a large command may need all the room that the client has
+	if err := k.flush(); err != nil { // a large command may need all the memory that the client has
 		return err
 	}
 	o, err := k.writeLarge(it)
@@ -98,7 +98,7 @@ func (k *keeper) settleBatch(b *batch) (failure error) {
 		}
 	}
 	for part := range slices.Chunk(again, max(len(again)/2, 1)) {
-		k.writer.requeue(b.lane, part)
+		k.writer.requeue(b.queue, part)
 	}
 	return failure
 }

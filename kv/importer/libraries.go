@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/data/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
-	"github.com/understudy-kv/understudy/kv/internal/scripting/libraryroom"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/librarymemory"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -144,7 +144,7 @@ func (l *libraryCopier) copy(ctx context.Context, wanted libraryTexts, skipped m
 			missing = append(missing, name)
 		}
 	}
-	// A library may need a function's name or some room that a later library gives up.
+	// A library may need a function's name or some memory that a later library gives up.
 	for hasChanged := true; hasChanged; {
 		hasChanged = false
 		var failed []string
@@ -222,8 +222,8 @@ func (l *libraryCopier) load(ctx context.Context, text []byte) (reason string, e
 	if l.im.options.KeepExisting { // a client may have loaded its own version by now
 		change.Policy = functions.Append
 	}
-	if nodes, ok := l.im.options.Cluster.(libraryroom.Nodes); ok {
-		change.Room = libraryroom.Survey(ctx, l.im.options.Cluster.Map().Map, nodes)
+	if nodes, ok := l.im.options.Cluster.(librarymemory.Nodes); ok {
+		change.MemoryLimit = librarymemory.Limit(ctx, l.im.options.Cluster.Map().Map, nodes)
 	}
 	result, err := l.change(change)
 	switch {

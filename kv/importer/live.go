@@ -56,9 +56,9 @@ func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) er
 	if shards[0].slots != nil {
 		im.notify("%v belongs to a Redis Cluster with %s.", source, Count(int64(len(shards)), "master"))
 	} else if im.options.Cluster != nil {
-		surveying, stop := context.WithCancel(ctx)
+		watching, stop := context.WithCancel(ctx)
 		defer stop()
-		go shards[0].survey(surveying)
+		go shards[0].watchRelatives(watching)
 	}
 	if im.options.Cluster != nil && !im.wasEmpty {
 		defer im.tally.warn("The cluster was not empty. Its old keys stay unless the source has them too, even if the source has deleted them.")

@@ -37,8 +37,8 @@ type keyCopy struct {
 	deadline int64
 }
 
-// maxFetchedKeys limits one fetch. After a fetch, the source gets restFactor times its duration for other work.
-const maxFetchedKeys, restFactor = 256, 4
+// maxFetchedKeys limits one fetch. After a fetch, the source gets pauseFactor times its duration for other work.
+const maxFetchedKeys, pauseFactor = 256, 4
 
 func (r *repairs) count() int { return len(r.waiting) + len(r.fetched) }
 
@@ -185,7 +185,7 @@ func (f *follower) fetchStale(ctx context.Context) error {
 		r.next = time.Now().Add(sampleInterval)
 		return nil
 	}
-	r.copies, r.next = copies, time.Now().Add(restFactor*time.Since(began))
+	r.copies, r.next = copies, time.Now().Add(pauseFactor*time.Since(began))
 	for _, c := range copies {
 		delete(r.waiting, c.dbKey)
 		r.fetched[c.dbKey] = struct{}{}

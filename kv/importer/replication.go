@@ -23,7 +23,7 @@ type link struct {
 	shard   *shard
 	applied atomic.Int64  // the offset up to which the cluster has the writes; negative while the snapshot loads
 	ready   chan struct{} // signals that there is something to take
-	room    chan struct{} // signals that the queue was taken
+	taken   chan struct{} // signals that the queue was taken
 
 	// detached keeps the link disconnected. See detach.go.
 	detached atomic.Bool
@@ -73,7 +73,7 @@ func (e *lostPosition) Error() string {
 // openLink asks a shard for a snapshot, given a recent offset of the shard. The error is a [*refusal] if the shard does
 // not allow replication.
 func openLink(ctx context.Context, s *shard, offset int64) (*link, error) {
-	l := &link{shard: s, ack: emptyAck(offset), ready: make(chan struct{}, 1), room: make(chan struct{}, 1)}
+	l := &link{shard: s, ack: emptyAck(offset), ready: make(chan struct{}, 1), taken: make(chan struct{}, 1)}
 	l.applied.Store(-1)
 	c, answer, err := l.psync(ctx, "?", -1)
 	if err != nil {
@@ -330,7 +330,7 @@ func (l *link) put(ctx context.Context, u unit, weight int) error {
 	for signal(l.ready); l.queued >= maxQueued && ctx.Err() == nil; l.mu.Lock() {
 		l.mu.Unlock()
 		select {
-		case <-l.room:
+		case <-l.taken:
 		case <-ctx.Done():
 		}
 	}
@@ -342,6 +342,6 @@ func (l *link) take() (units []unit, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	units, l.queue, l.queued = l.queue, nil, 0
-	signal(l.room)
+	signal(l.taken)
 	return units, l.err
 }

@@ -61,11 +61,11 @@ func (rs *relatives) list() []string {
 	return slices.Sorted(maps.Keys(rs.addresses))
 }
 
-const surveyInterval = 2 * time.Second
+const relativesInterval = 2 * time.Second
 
-// survey notes the replicas of the source's relatives until ctx ends. The source lists only its own master and replicas,
+// watchRelatives notes the replicas of the source's relatives until ctx ends. The source lists only its own master and replicas,
 // but a sibling or the replica of a replica can be promoted too.
-func (s *shard) survey(ctx context.Context) {
+func (s *shard) watchRelatives(ctx context.Context) {
 	for ctx.Err() == nil {
 		if source, err := s.probe(ctx, s.source.Address); err == nil {
 			s.relatives.note(source)
@@ -76,7 +76,7 @@ func (s *shard) survey(ctx context.Context) {
 				}
 			}
 		}
-		sleep(ctx, surveyInterval)
+		sleep(ctx, relativesInterval)
 	}
 }
 

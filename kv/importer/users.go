@@ -19,7 +19,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// maxUsersFileBytes leaves room for comments and for a form that is longer than the stored one.
+// maxUsersFileBytes allows for comments and for a form that is longer than the stored one.
 const maxUsersFileBytes = 4 * directory.MaxUsersBytes
 
 // ReadUsers parses a Redis ACL file, in which each line is "user NAME RULE ...". Errors quote no password.

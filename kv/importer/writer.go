@@ -27,8 +27,8 @@ type writer struct {
 	// settle acts on the results of a batch. Its error stops the writer.
 	settle func(*batch) error
 
-	layout   ring.Layout // from the start, so that a key keeps its lane
-	lanes    []lane
+	layout   ring.Layout // from the start, so that a key keeps its queue
+	queues   []partitionQueue
 	done     chan *batch
 	held     int
 	inFlight int
@@ -36,15 +36,15 @@ type writer struct {
 	err      error
 }
 
-// A lane holds the batches of one partition.
-type lane struct {
-	queue []*batch // the last one is still being filled
-	busy  bool
+// A partitionQueue holds the batches of one partition.
+type partitionQueue struct {
+	batches []*batch // the last one is still being filled
+	busy    bool
 }
 
 type batch struct {
 	router.Call
-	lane   *lane
+	queue  *partitionQueue
 	weight int
 	ends   []int // the positions of the operations that complete a key
 }
@@ -63,13 +63,13 @@ func newWriter(cluster Cluster, timeout time.Duration, budget int, written *atom
 	partitions := layout.Span()
 	w := &writer{
 		cluster: cluster, timeout: timeout, budget: budget, written: written,
-		layout: layout, lanes: make([]lane, partitions), done: make(chan *batch, partitions),
+		layout: layout, queues: make([]partitionQueue, partitions), done: make(chan *batch, partitions),
 	}
 	w.settle = w.countWritten
 	return w
 }
 
-// queue waits until the writer has room, and then adds an operation.
+// queue waits until the writer is within its budget, and then adds an operation.
 func (w *writer) queue(op store.Op) {
 	if w.pace(op.Key) == nil {
 		w.add(op)
@@ -81,32 +81,32 @@ func (w *writer) add(op store.Op) {
 	if w.err != nil {
 		return
 	}
-	l := w.laneOf(op.Key)
+	q := w.queueOf(op.Key)
 	weight := opWeight + op.Bytes()
-	if len(l.queue) == 0 || l.queue[len(l.queue)-1].weight+weight > maxBatch {
-		b := &batch{lane: l}
-		b.Ops = make([]store.Op, 0, min(minBatch, w.budget/len(w.lanes))/weight+1)
-		l.queue = append(l.queue, b)
+	if len(q.batches) == 0 || q.batches[len(q.batches)-1].weight+weight > maxBatch {
+		b := &batch{queue: q}
+		b.Ops = make([]store.Op, 0, min(minBatch, w.budget/len(w.queues))/weight+1)
+		q.batches = append(q.batches, b)
 	}
-	b := l.queue[len(l.queue)-1]
+	b := q.batches[len(q.batches)-1]
 	b.Ops, b.weight, w.held = append(b.Ops, op), b.weight+weight, w.held+weight
 }
 
-// requeue makes some operations of a finished batch the next batch of their lane.
-func (w *writer) requeue(l *lane, ops []store.Op) {
-	b := &batch{lane: l}
+// requeue makes some operations of a finished batch the next batch of their queue.
+func (w *writer) requeue(q *partitionQueue, ops []store.Op) {
+	b := &batch{queue: q}
 	b.Ops = ops
 	for i := range ops {
 		b.weight += opWeight + ops[i].Bytes()
 	}
-	l.queue, w.held = slices.Insert(l.queue, 0, b), w.held+b.weight
+	q.batches, w.held = slices.Insert(q.batches, 0, b), w.held+b.weight
 }
 
 // endKey counts a key as written when its last operation has succeeded, and sends what is due.
 func (w *writer) endKey(key []byte) error {
 	if w.err == nil {
-		l := w.laneOf(key)
-		b := l.queue[len(l.queue)-1]
+		q := w.queueOf(key)
+		b := q.batches[len(q.batches)-1]
 		b.ends = append(b.ends, len(b.Ops)-1)
 	}
 	return w.pace(key)
@@ -114,7 +114,7 @@ func (w *writer) endKey(key []byte) error {
 
 // pace sends what is due after an operation on a key, and waits while the budget is used up.
 func (w *writer) pace(key []byte) error {
-	w.send(w.laneOf(key))
+	w.send(w.queueOf(key))
 	for len(w.done) > 0 || (w.held > w.budget && w.err == nil) {
 		if w.inFlight == 0 {
 			w.sendAll()
@@ -124,17 +124,17 @@ func (w *writer) pace(key []byte) error {
 	return w.err
 }
 
-func (w *writer) laneOf(key []byte) *lane {
-	return &w.lanes[w.layout.Locate(key)]
+func (w *writer) queueOf(key []byte) *partitionQueue {
+	return &w.queues[w.layout.Locate(key)]
 }
 
-// send submits the next batch of an idle lane, unless the batch should grow first.
-func (w *writer) send(l *lane) {
-	if w.err != nil || l.busy || len(l.queue) == 0 || (len(l.queue) == 1 && l.queue[0].weight < minBatch && !w.flushing) {
+// send submits the next batch of an idle queue, unless the batch should grow first.
+func (w *writer) send(q *partitionQueue) {
+	if w.err != nil || q.busy || len(q.batches) == 0 || (len(q.batches) == 1 && q.batches[0].weight < minBatch && !w.flushing) {
 		return
 	}
-	b := l.queue[0]
-	l.queue[0], l.queue, l.busy = nil, l.queue[1:], true
+	b := q.batches[0]
+	q.batches[0], q.batches, q.busy = nil, q.batches[1:], true
 	b.sort()
 	b.Timeout, b.Done = w.timeout, func(*router.Call) { w.done <- b }
 	b.Imports = true
@@ -159,14 +159,14 @@ func (b *batch) sort() {
 
 func (w *writer) sendAll() {
 	w.flushing = true
-	for i := range w.lanes {
-		w.send(&w.lanes[i])
+	for i := range w.queues {
+		w.send(&w.queues[i])
 	}
 	w.flushing = false
 }
 
 func (w *writer) finish(b *batch) {
-	w.held, w.inFlight, b.lane.busy = w.held-b.weight, w.inFlight-1, false
+	w.held, w.inFlight, b.queue.busy = w.held-b.weight, w.inFlight-1, false
 	err := explainCall(b.Err)
 	if err == nil {
 		err = w.settle(b)
@@ -174,7 +174,7 @@ func (w *writer) finish(b *batch) {
 	if w.err == nil {
 		w.err = err
 	}
-	w.send(b.lane)
+	w.send(b.queue)
 }
 
 // countWritten counts the keys of a batch up to its first failure, which it returns.

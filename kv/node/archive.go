@@ -73,7 +73,7 @@ func (n *Node) tickArchive(ctx actors.Context) {
 }
 
 // archiveCover returns the [wire.NodeStatus.ArchiveCover]. The journal can grow by at least one generation before it drops
-// entries that the archive lacks. The planner compacts it earlier if that would double the room.
+// entries that the archive lacks. The planner compacts it earlier if that would double the usable space.
 func (n *Node) archiveCover(disk wire.DiskStatus) time.Duration {
 	const longest = time.Hour // lower rates are not measured well
 	m := &n.logMemory

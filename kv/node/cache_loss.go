@@ -8,7 +8,7 @@ import (
 )
 
 // Eviction normally trades old keys for new keys. A huge value, a growing queue or a small memory limit can instead make it
-// remove most of the cache. The node notices that from the counts in its surveys.
+// remove most of the cache. The node notices that from the counts in its status polls.
 
 const (
 	// leastLostKeys keeps a cache of a few keys from causing warnings.
@@ -19,14 +19,14 @@ const (
 
 // A cacheWatch follows the number of evictable keys on a node.
 type cacheWatch struct {
-	keys, evicted uint64 // at the last survey
+	keys, evicted uint64 // at the last status poll
 	// displaced counts the keys that were evicted, and that no new keys have replaced.
 	displaced uint64
 	hasLost   bool
 	lostAt    time.Duration
 }
 
-// record takes the result of a survey. If more than half of the keys have now been displaced, it returns their number.
+// record takes the result of a status poll. If more than half of the keys have now been displaced, it returns their number.
 func (w *cacheWatch) record(now time.Duration, replicas []message.Status) (lost uint64) {
 	var keys, evicted uint64
 	for i := range replicas {
@@ -54,7 +54,7 @@ func (w *cacheWatch) lossAge(now time.Duration) time.Duration {
 	return max(now-w.lostAt, 1)
 }
 
-// watchCache logs a loss that a survey reveals, unless another has just preceded it. It returns the age of the last loss.
+// watchCache logs a loss that a status poll reveals, unless another has just preceded it. It returns the age of the last loss.
 func (n *Node) watchCache(ctx actors.Context, replicas []message.Status) time.Duration {
 	earlier := n.cache.lossAge(ctx.Now())
 	if lost := n.cache.record(ctx.Now(), replicas); lost > 0 && (earlier == 0 || earlier >= fullWarningPause) {

@@ -17,7 +17,7 @@ type coordination struct {
 	hasLed      bool
 	oneVoter    bool      // partition 0 has only one voter
 	gate        peer.Gate // as last reported
-	// status is the coordinator's last answer. A survey does not wait for it, since a round may keep the coordinator busy.
+	// status is the coordinator's last answer. A status poll does not wait for it, since a round may keep the coordinator busy.
 	status wire.CoordinatorStatus
 }
 
@@ -52,7 +52,7 @@ func (n *Node) updateGate(ctx actors.Context) {
 	}
 }
 
-func (n *Node) surveyCoordinator(ctx actors.Context) {
+func (n *Node) pollCoordinator(ctx actors.Context) {
 	if n.coordination.hasLed {
 		ctx.Send(n.local(wire.CoordinatorName), coordinator.StatusRequest{})
 	}

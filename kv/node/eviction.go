@@ -91,21 +91,21 @@ func quotaOf(peers []hostedPeer, limit, reserved int) (a peer.Quota) {
 		sizes, fixed = append(sizes, m.Evictable), fixed+m.Fixed
 	}
 	a.WriteBytes = limit - limit/evictionHeadroom
-	room := a.WriteBytes - fixed
-	a.Bytes = levelOf(sizes, max(room-reserved, 0))
+	total := a.WriteBytes - fixed
+	a.Bytes = levelOf(sizes, max(total-reserved, 0))
 	// Any other memory of a full node is evictable, or its replica is about to report that it is not.
 	a.Suffices = fixed < limit
 	return a
 }
 
-// levelOf returns the level to which the largest sizes have to be cut so that all add up to room. If they add up to less,
+// levelOf returns the level to which the largest sizes have to be cut so that all add up to total. If they add up to less,
 // it returns how far the largest can grow. It reorders the sizes.
-func levelOf(sizes []int, room int) int {
+func levelOf(sizes []int, total int) int {
 	slices.Sort(sizes)
-	for len(sizes) > 1 && sizes[0] < room/len(sizes) {
-		room, sizes = room-sizes[0], sizes[1:]
+	for len(sizes) > 1 && sizes[0] < total/len(sizes) {
+		total, sizes = total-sizes[0], sizes[1:]
 	}
-	return room / len(sizes)
+	return total / len(sizes)
 }
 
 // setQuota informs the peers if the quota of a node has changed.

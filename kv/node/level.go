@@ -96,7 +96,7 @@ func (h *heartbeats) reportUpgraded(ctx actors.Context) {
 // raising reports whether the cluster is about to leave the first feature level, so that this node will soon
 // accept all commands and enforce memory limits.
 func (n *Node) raising(now time.Duration, replicas []message.Status) bool {
-	if !n.config.Map.Elastic() || now-n.joinedAt > maxRaiseWait || n.survey.heard == nil || n.survey.heard.levelBlocked {
+	if !n.config.Map.Elastic() || now-n.joinedAt > maxRaiseWait || n.poll.heard == nil || n.poll.heard.levelBlocked {
 		return false
 	}
 	return n.config.Map.Level == store.FirstLevel || slices.ContainsFunc(replicas, func(s message.Status) bool {

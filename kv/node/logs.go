@@ -60,7 +60,7 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	}
 }
 
-// logsOutgrowData reports whether the budget would let the logs keep much more in memory than suits the memory limit.
+// logsOutgrowData reports whether the budget would let the logs keep much more in memory than is reasonable for the memory limit.
 func (n *Node) logsOutgrowData() bool {
 	return n.config.MaxMemory > 0 && n.logMemory.shares.Cached > n.config.MaxMemory/4
 }

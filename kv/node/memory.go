@@ -10,7 +10,7 @@ import (
 
 // A node is full when its stores together use [Config.MaxMemory]. Its heartbeats report this, because a write takes
 // memory on every replica. All partitions that the node holds then refuse to grow, whichever node leads them,
-// unless eviction can make room: see eviction.go.
+// unless eviction can free enough memory: see eviction.go.
 
 // fullWarningPause is the shortest time between two warnings, so that a node that stays at its limit does not flood the
 // log.

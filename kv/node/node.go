@@ -45,7 +45,7 @@ type Node struct {
 	owners    [][]ring.NodeID
 	leaders   []ring.NodeID
 	clock     peer.ClockOffset // the latest offset and the highest stamp that a peer has reported
-	survey    survey
+	poll      statusPoll
 	silent    []actors.NodeID // members that send no heartbeats
 	distant   distantMembers
 	withdrawn withdrawnMembers
@@ -221,7 +221,7 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		}
 	case hearings:
 		n.receiveHearings(ctx, m)
-	case surveyTimeout:
+	case pollTimeout:
 		n.report(ctx)
 	case CaughtUp:
 		n.caughtUp = true

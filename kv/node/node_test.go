@@ -342,7 +342,7 @@ func TestNodesAreToldFounders(t *testing.T) {
 	}
 }
 
-func TestStatusRequestsShareSurvey(t *testing.T) {
+func TestStatusRequestsSharePoll(t *testing.T) {
 	c := newCluster(t, 1, []ring.NodeID{1}, []ring.NodeID{1})
 	c.boot(1, same)
 	c.world.Run(time.Second)

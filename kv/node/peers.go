@@ -244,8 +244,8 @@ func (n *Node) peerRemoved(ctx actors.Context, from actors.Ref, m peer.Removed) 
 	if n.handover != nil {
 		n.handover.leaderChanged(ctx, peer.LeaderInfo{Group: m.Group, Leader: raft.Anyone}) // another node leads
 	}
-	n.survey.forget(m.Group)
-	if len(n.survey.askers) > 0 {
+	n.poll.forget(m.Group)
+	if len(n.poll.askers) > 0 {
 		n.reportIfComplete(ctx)
 	}
 }

@@ -38,5 +38,5 @@ func (n *Node) peerErased(ctx actors.Context, from actors.Ref, m peer.Erased) {
 	delete(n.quarantined, m.Group)
 	n.spawn(ctx, m.Group, m.State)
 	n.checkMemory(ctx)
-	ctx.Send(from, message.StatusRequest{}) // a running survey may have asked the old peer
+	ctx.Send(from, message.StatusRequest{}) // a running status poll may have asked the old peer
 }

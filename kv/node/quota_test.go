@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/peer"
 )
 
-func TestTheQuotaLeavesRoomForAStoppedReplica(t *testing.T) {
+func TestTheQuotaLeavesMemoryForAStoppedReplica(t *testing.T) {
 	stopped := hostedPeer{memoryBytes: 50, evictable: peer.EvictableMemory{Stopped: true}}
 	running := hostedPeer{memoryBytes: 17, evictable: peer.EvictableMemory{Rules: 1, Evictable: 17}}
 	if got := quotaOf([]hostedPeer{stopped, running, running, running}, 100, 0); got.Rules != 1 || got.Bytes != 15 {

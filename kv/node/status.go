@@ -17,17 +17,17 @@ import (
 // maxAskers limits how many actors wait for a status. Further requests get no answer.
 const maxAskers = 1024
 
-// surveyTimeout ends a survey that some peers have not answered.
-type surveyTimeout struct{}
+// pollTimeout ends a status poll that some peers have not answered.
+type pollTimeout struct{}
 
-// A survey asks every peer of the node once for its status. Requests that arrive while it runs
-// share the next survey.
-type survey struct {
-	askers   []asker // the actors that wait for the running survey; empty if none runs
-	next     []asker // the actors that wait for the next survey
+// A statusPoll asks every peer of the node once for its status. Requests that arrive while it runs
+// share the next poll.
+type statusPoll struct {
+	askers   []asker // the actors that wait for the running poll; empty if none runs
+	next     []asker // the actors that wait for the next poll
 	replicas []message.Status
 	heard    *hearings // nil until the heartbeats have answered
-	cancel   func()    // cancels the timer of surveyTimeout
+	cancel   func()    // cancels the timer of pollTimeout
 }
 
 // An asker is the sender of a status request, with the request's fields.
@@ -42,23 +42,23 @@ func (a asker) answer(ctx actors.Context, s wire.NodeStatus) {
 	ctx.Send(a.ref, s)
 }
 
-// receiveStatusRequest answers after the next survey, which begins at once if none is running.
+// receiveStatusRequest answers after the next poll, which begins at once if none is running.
 func (n *Node) receiveStatusRequest(ctx actors.Context, a asker) {
 	if !n.recovered {
 		a.answer(ctx, n.status())
 		return
 	}
-	if len(n.survey.next) < maxAskers {
-		n.survey.next = append(n.survey.next, a)
+	if len(n.poll.next) < maxAskers {
+		n.poll.next = append(n.poll.next, a)
 	}
-	if len(n.survey.askers) == 0 {
-		n.beginSurvey(ctx)
+	if len(n.poll.askers) == 0 {
+		n.beginPoll(ctx)
 	}
 }
 
-func (n *Node) beginSurvey(ctx actors.Context) {
-	n.survey = survey{askers: n.survey.next, cancel: ctx.After(n.config.StatusTimeout, surveyTimeout{})}
-	n.surveyCoordinator(ctx)
+func (n *Node) beginPoll(ctx actors.Context) {
+	n.poll = statusPoll{askers: n.poll.next, cancel: ctx.After(n.config.StatusTimeout, pollTimeout{})}
+	n.pollCoordinator(ctx)
 	ctx.Send(n.local(heartbeatsName), hearingsRequest{})
 	request := message.StatusRequest{Query: n.sizeQuery()}
 	for _, p := range n.peers {
@@ -66,13 +66,13 @@ func (n *Node) beginSurvey(ctx actors.Context) {
 	}
 }
 
-// sizeQuery returns the prefixes that the running survey measures: the cluster's rules, and what its askers have named.
+// sizeQuery returns the prefixes that the running poll measures: the cluster's rules, and what its askers have named.
 func (n *Node) sizeQuery() string {
 	var prefixes []string
 	for rule := range n.config.Map.Rules.All() {
 		prefixes = append(prefixes, rule.Prefix)
 	}
-	for _, a := range n.survey.askers {
+	for _, a := range n.poll.askers {
 		prefixes = append(prefixes, related.Queried(a.query)...)
 	}
 	for rule := range n.config.Map.Layout.Rules.All() { // those that are leaving
@@ -88,62 +88,62 @@ func (n *Node) receiveHearings(ctx actors.Context, h hearings) {
 			n.config.TestLink(&h.list[i])
 		}
 	}
-	if len(n.survey.askers) > 0 {
-		n.survey.heard = &h
+	if len(n.poll.askers) > 0 {
+		n.poll.heard = &h
 		n.reportIfComplete(ctx)
 	}
 }
 
-// receiveStatus handles a local peer's status. A status that arrives too late for its survey may count for the next
-// survey. It is then only as stale as the node is slow.
+// receiveStatus handles a local peer's status. A status that arrives too late for its poll may count for the next
+// poll. It is then only as stale as the node is slow.
 func (n *Node) receiveStatus(ctx actors.Context, from actors.Ref, s message.Status) {
 	mine := actors.Ref{Node: ctx.Self().Node, Name: message.PeerName(s.Group)}
-	if len(n.survey.askers) == 0 || from != mine {
+	if len(n.poll.askers) == 0 || from != mine {
 		return
 	}
-	place, known := slices.BinarySearchFunc(n.survey.replicas, s, func(a, b message.Status) int {
+	place, known := slices.BinarySearchFunc(n.poll.replicas, s, func(a, b message.Status) int {
 		return cmp.Compare(a.Group, b.Group)
 	})
 	if !known {
-		n.survey.replicas = slices.Insert(n.survey.replicas, place, s)
+		n.poll.replicas = slices.Insert(n.poll.replicas, place, s)
 	}
 	n.reportIfComplete(ctx)
 }
 
 // forget drops the answer of a replica that was removed.
-func (s *survey) forget(g raft.GroupID) {
+func (s *statusPoll) forget(g raft.GroupID) {
 	s.replicas = slices.DeleteFunc(s.replicas, func(r message.Status) bool { return r.Group == g })
 }
 
 func (n *Node) reportIfComplete(ctx actors.Context) {
-	if n.survey.heard != nil && len(n.survey.replicas) == len(n.peers) {
-		n.survey.cancel()
+	if n.poll.heard != nil && len(n.poll.replicas) == len(n.peers) {
+		n.poll.cancel()
 		n.report(ctx)
 	}
 }
 
-// report answers all askers with the result of the survey, and begins the next one if an actor
+// report answers all askers with the result of the poll, and begins the next one if an actor
 // waits for it.
 func (n *Node) report(ctx actors.Context) {
 	status := n.status()
 	status.SyncLatency, status.SyncStalls = n.syncs.latency(), len(n.syncs.recentStalls(ctx.Now()))
 	status.CacheLossAge = n.watchCache(ctx, status.Replicas)
 	status.Raising = n.raising(ctx.Now(), status.Replicas)
-	for _, a := range n.survey.askers {
+	for _, a := range n.poll.askers {
 		a.answer(ctx, status)
 	}
-	n.survey.askers, n.survey.replicas = nil, nil // the answers refer to the list of replicas, so it cannot be reused
-	if len(n.survey.next) > 0 {
-		n.beginSurvey(ctx)
+	n.poll.askers, n.poll.replicas = nil, nil // the answers refer to the list of replicas, so it cannot be reused
+	if len(n.poll.next) > 0 {
+		n.beginPoll(ctx)
 	}
 }
 
-// status returns the node's own state together with the survey's results.
+// status returns the node's own state together with the poll's results.
 func (n *Node) status() wire.NodeStatus {
 	s := wire.NodeStatus{
 		ID:        n.self,
 		Recovered: n.recovered,
-		Replicas:  n.survey.replicas,
+		Replicas:  n.poll.replicas,
 		Waiting:   !n.joined,
 		Damaged:   n.newlyDamaged,
 		Leaving:   n.handover != nil,
@@ -171,15 +171,15 @@ func (n *Node) status() wire.NodeStatus {
 		s.Process = n.config.Process()
 	}
 	s.UsersUnconfirmed = n.users.reported.admission == directory.Refused
-	if n.survey.heard != nil {
-		s.Hearings, s.Forgetful = n.survey.heard.list, n.survey.heard.forgetful
+	if n.poll.heard != nil {
+		s.Hearings, s.Forgetful = n.poll.heard.list, n.poll.heard.forgetful
 	}
 	if last := len(s.Replicas) - 1; last >= 0 && s.Replicas[last].Group == wire.DirectoryGroup {
 		s.Replicas, s.Directory = s.Replicas[:last], s.Replicas[last]
 	}
 	if n.config.Map.Elastic() {
 		s.Epoch, s.Level, s.DiskLevel = n.config.Map.Epoch, n.config.MaxLevel, n.diskLevel(s.Directory)
-		if heard := n.survey.heard; heard != nil { // its Hearings may be older than the map on disk
+		if heard := n.poll.heard; heard != nil { // its Hearings may be older than the map on disk
 			s.DiskLevel = min(s.DiskLevel, heard.level)
 		}
 	}
@@ -198,7 +198,7 @@ func (n *Node) memoryUse() wire.MemoryUse {
 	return use
 }
 
-// reportHashingClients alerts the controller if a Go client is waiting for the withdrawal of automatic rules.
+// reportHashingClients alerts the controller if a Go client is waiting for the suspension of automatic rules.
 func (n *Node) reportHashingClients(ctx actors.Context) {
 	m := &n.config.Map
 	if m.Layout.Rules.Len() == 0 || m.Resizing() || n.config.HashingClients == nil || n.config.HashingClients() == 0 {

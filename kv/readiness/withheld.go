@@ -22,7 +22,7 @@ func possibleControllers(m ring.Map) (nodes []actors.NodeID) {
 	return nodes
 }
 
-// withheldPartitions returns the partitions for whose lost replicas no destination has room. A node must not wait for them,
+// withheldPartitions returns the partitions for whose lost replicas no destination has capacity. A node must not wait for them,
 // because they may never arrive.
 func withheldPartitions(leaders []wire.NodeStatus) (partitions []int) {
 	for _, leader := range leaders {

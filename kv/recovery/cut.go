@@ -30,7 +30,7 @@ type Cut struct {
 func (r Replica) isCutAfter(last Position) bool { return r.Cut.Index > 0 && r.Readable == last }
 
 // cut returns the entries that follow a group's chosen state in the most up-to-date log, if there are any.
-func (s survey) cut(p int) (c Cut, found bool) {
+func (s reportSet) cut(p int) (c Cut, found bool) {
 	kept := s.best(p).replica(p).Readable
 	c.Partition = p
 	for _, report := range s.reports {
@@ -49,12 +49,12 @@ func (s survey) cut(p int) (c Cut, found bool) {
 }
 
 // panicked reports whether the replay of a group panicked on any survivor.
-func (s survey) panicked(p int) bool {
+func (s reportSet) panicked(p int) bool {
 	return slices.ContainsFunc(s.reports, func(r Report) bool { return r.replica(p).Panicked })
 }
 
 // validateCuts checks that the operator has named the same entries on all survivors, and that these entries exist.
-func (s survey) validateCuts() error {
+func (s reportSet) validateCuts() error {
 	first := s.reports[0]
 	for _, r := range s.reports[1:] {
 		if !maps.Equal(r.CutBefore, first.CutBefore) {

@@ -8,7 +8,7 @@ import "github.com/understudy-kv/understudy/ring"
 // lost groups.
 
 // commonLayout returns the newest layout in the map or in any of the partition states that are kept.
-func (s survey) commonLayout() ring.Layout {
+func (s reportSet) commonLayout() ring.Layout {
 	newest := s.old.Placement()
 	for p := range s.old.Owners {
 		if l, _ := ring.DecodeLayout(s.best(p).replica(p).Layout); l.Number > newest.Number {

@@ -29,7 +29,7 @@ func (s *source) noteLibraries(libraries functions.Set) ID {
 
 // newestLibraries returns the newest libraries in the partition states that are kept, or nil. Other states may have changes
 // that were never committed.
-func (s survey) newestLibraries(partitions []Partition) (newest []byte, err error) {
+func (s reportSet) newestLibraries(partitions []Partition) (newest []byte, err error) {
 	var version uint64
 	isSeen := map[ID]bool{0: true}
 	for _, p := range partitions {

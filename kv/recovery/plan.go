@@ -105,7 +105,7 @@ const epochGap = 1 << 20
 // NewPlan plans a recovery from the reports of all survivors. There must be at least one report. first is the cluster's
 // initial map, which is used only if no report has a map.
 func NewPlan(reports []Report, first ring.Map) (Plan, error) {
-	s := survey{reports: slices.SortedFunc(slices.Values(reports), func(a, b Report) int { return cmp.Compare(a.Node, b.Node) })}
+	s := reportSet{reports: slices.SortedFunc(slices.Values(reports), func(a, b Report) int { return cmp.Compare(a.Node, b.Node) })}
 	s.old = s.newestMap(first)
 	if err := s.validate(); err != nil {
 		return Plan{}, err
@@ -194,8 +194,8 @@ func (p Plan) survivor(id ring.NodeID) (Survivor, bool) {
 	return Survivor{}, false
 }
 
-// A survey combines the reports of all survivors.
-type survey struct {
+// A reportSet combines the reports of all survivors.
+type reportSet struct {
 	reports   []Report   // sorted by node
 	survivors []Survivor // in the same order as reports
 	old       ring.Map
@@ -203,7 +203,7 @@ type survey struct {
 
 // newestMap returns the map from the directory group's most up-to-date log, unless a node has stored a later map. Other
 // logs may have higher epochs that were never committed.
-func (s survey) newestMap(first ring.Map) ring.Map {
+func (s reportSet) newestMap(first ring.Map) ring.Map {
 	newest := s.best(ring.Directory).Replayed.Map
 	for _, r := range s.reports {
 		if r.Sealed.Epoch >= newest.Epoch {
@@ -217,11 +217,11 @@ func (s survey) newestMap(first ring.Map) ring.Map {
 }
 
 // best returns the survivor with the most up-to-date state of a group.
-func (s survey) best(p int) Report {
+func (s reportSet) best(p int) Report {
 	return slices.MaxFunc(s.reports, func(a, b Report) int { return a.replica(p).Readable.Compare(b.replica(p).Readable) })
 }
 
-func (s survey) validate() error {
+func (s reportSet) validate() error {
 	for i, r := range s.reports[1:] {
 		switch before := s.reports[i]; {
 		case r.Cluster != before.Cluster:
@@ -239,7 +239,7 @@ func (s survey) validate() error {
 
 // stamp returns the newest known stamp, or the time of the inspections if that is later, since lost writes were stamped
 // before the inspections. As in a running group, that time is the latest that a majority of the clocks had reached.
-func (s survey) stamp() (newest raft.Stamp) {
+func (s reportSet) stamp() (newest raft.Stamp) {
 	var clocks []raft.Stamp
 	for _, r := range s.reports {
 		clocks = append(clocks, raft.StampOf(r.Time))
@@ -251,7 +251,7 @@ func (s survey) stamp() (newest raft.Stamp) {
 	return max(newest, clocks[(len(clocks)-1)/2])
 }
 
-func (s survey) outdated(r Report) bool {
+func (s reportSet) outdated(r Report) bool {
 	return slices.ContainsFunc(s.reports, func(other Report) bool {
 		met := other.Runs[r.Node]
 		return len(met) > 0 && !slices.Contains(r.Runs[r.Node], met[0])
@@ -260,7 +260,7 @@ func (s survey) outdated(r Report) bool {
 
 // assess applies the two rules in the package comment to a group. It also reports whether the group could elect a
 // leader without a recovery.
-func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
+func (s reportSet) assess(p int, movesKnown bool) (verdict Partition, elects bool) {
 	best := s.best(p).replica(p)
 	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, DropsStep: best.DropsStep}
 	verdict.Copies, verdict.Quarantined = s.copiesOf(best)
@@ -309,7 +309,7 @@ func (s survey) assess(p int, movesKnown bool) (verdict Partition, elects bool) 
 
 // copiesOf returns the survivors that have the same state as a replica. Their logs may differ in entries without commands. A
 // quarantined replica equals no other replica, so it is used only alone, and only if there is no other copy.
-func (s survey) copiesOf(best Replica) (copies []ring.NodeID, quarantined bool) {
+func (s reportSet) copiesOf(best Replica) (copies []ring.NodeID, quarantined bool) {
 	copies = []ring.NodeID{}
 	for _, report := range s.reports {
 		r := report.replica(best.Partition)
@@ -329,7 +329,7 @@ func margin(nodes, voters []ring.NodeID) int { return len(voters) - 2*len(ring.W
 
 // newMap returns a map in which all survivors are active members, and each partition is owned by the survivors that
 // have its chosen state.
-func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, error) {
+func (s reportSet) newMap(partitions []Partition, layout ring.Layout) (ring.Map, error) {
 	m := s.old
 	m.Epoch += epochGap
 	if m.MasterEpoch != 0 { // the stores may have logged the master epoch of a newer map, which is lost
@@ -361,7 +361,7 @@ func (s survey) newMap(partitions []Partition, layout ring.Layout) (ring.Map, er
 // member returns a survivor as a member of the new cluster. It has a nonce, like a node that has joined, so the map on
 // its disk lets it start without waiting for other nodes. If the old map lacks its address, it announces one when it
 // starts.
-func (s survey) member(r Report) ring.Member {
+func (s reportSet) member(r Report) ring.Member {
 	old, _ := s.old.Member(r.Node)
 	return ring.Member{
 		ID: r.Node, Zone: old.Zone, Address: old.Address, Redis: old.Redis, Replica: old.Replica, Standalone: old.Standalone,

@@ -31,9 +31,9 @@ func (u *Users) UnmarshalText(text []byte) error {
 	return r.Err("users")
 }
 
-// newestUsers chooses the users as [survey.newestMap] chooses the map. If the survivors know that there were users, but
+// newestUsers chooses the users as [reportSet.newestMap] chooses the map. If the survivors know that there were users, but
 // have no copy, the default user is disabled: the new cluster must not be open to everyone.
-func (s survey) newestUsers() directory.Users {
+func (s reportSet) newestUsers() directory.Users {
 	newest := s.best(ring.Directory).ReplayedUsers.Users
 	for _, r := range s.reports {
 		if r.SealedUsers.Version >= newest.Version {

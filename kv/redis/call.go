@@ -276,7 +276,7 @@ func (c *call) refuseReply(excess int) {
 		c.exceedAllowance(c.env.Allowance + excess)
 	}
 	if c.env.Crowded {
-		panic(abort{outcome: OverBudget, text: noRoomForReply})
+		panic(abort{outcome: OverBudget, text: crowdedReply})
 	}
 	c.overBudget(ReplyTooLong, largeReplyLimit)
 }

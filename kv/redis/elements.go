@@ -92,7 +92,7 @@ const (
 	wholeScanBytes    = 32 << 10
 )
 
-// wholeHashBytes has room for the largest hash that Redis keeps in order, whose fields and values have 64 bytes.
+// wholeHashBytes is enough for the largest hash that Redis keeps in order, whose fields and values have 64 bytes.
 const wholeHashBytes = 96 << 10
 
 // scansWhole reports whether a scan ignores COUNT. Redis does that for all collections that it keeps in order.

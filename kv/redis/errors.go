@@ -143,7 +143,7 @@ const (
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
 	ReplyTooLong = "ERR not done: the reply is too long for one command or transaction; ask for " +
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"
-	noRoomForReply = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
-	gapTooLong     = "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; set bits at lower offsets first"
-	InternalError  = "ERR not done: internal error, which the log of the node describes; please report it"
+	crowdedReply  = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
+	gapTooLong    = "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; set bits at lower offsets first"
+	InternalError = "ERR not done: internal error, which the log of the node describes; please report it"
 )

@@ -75,7 +75,7 @@ var loggedErrors = []loggedError{
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"},
 	{ReplyTooLong, "ERR not done: the reply is too long for one command or transaction; ask for " +
 		"parts, as with ranges, counts, HSCAN, SSCAN and ZSCAN"},
-	{noRoomForReply, "OVERLOADED the partition keeps as many long replies as it has room for; nothing " +
+	{crowdedReply, "OVERLOADED the partition keeps as many long replies as it has room for; nothing " +
 		"happened, so it may be tried again"},
 	{gapTooLong, "ERR not done: a string grows by at most 8 MiB at a time, up to 512 MiB; set " +
 		"bits at lower offsets first"},

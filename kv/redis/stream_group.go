@@ -77,7 +77,7 @@ func (c *call) failNaming(text, format string, args ...[]byte) {
 		quoted[i] = cString(arg)
 	}
 	detail := fmt.Sprintf(format, quoted...)
-	c.requireRoom(len(detail))
+	c.requireReplyBytes(len(detail))
 	c.failWith(text, detail)
 }
 

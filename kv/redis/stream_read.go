@@ -251,7 +251,7 @@ func (c *call) reportLastIDs(ids [][]byte, after []streamID) {
 		return
 	}
 	const idBytes = 48 // with its framing
-	c.requireRoom(len(ids) * idBytes)
+	c.requireReplyBytes(len(ids) * idBytes)
 	c.env.Resolved = make([][]byte, len(ids))
 	for i, id := range ids {
 		c.env.Resolved[i] = after[i].AppendTo(nil)
@@ -261,8 +261,8 @@ func (c *call) reportLastIDs(ids [][]byte, after []streamID) {
 	}
 }
 
-// requireRoom ends the command unless its reply may grow by the given number of bytes.
-func (c *call) requireRoom(bytes int) {
+// requireReplyBytes ends the command unless its reply may grow by the given number of bytes.
+func (c *call) requireReplyBytes(bytes int) {
 	if excess := len(c.out.Buf) + bytes - c.replyEnd; excess > 0 {
 		c.refuseReply(excess)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A change of the rules may move keys into a partition that a scan has passed, and a cursor has no room to name the rules. A
+// A change of the rules may move keys into a partition that a scan has passed, and a cursor is too short to name the rules. A
 // masked cursor therefore combines the hash of its key with a hash of the rules and the count. In a layout that places keys
 // differently, it matches no key, and the scan starts again. Its partition counts only once its key has been found.
 

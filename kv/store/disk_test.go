@@ -35,7 +35,7 @@ func TestWithoutDiskGrowth(t *testing.T) {
 	}
 }
 
-func TestSnapshotFreesTheRoomOfDeletedKeys(t *testing.T) {
+func TestSnapshotFreesTheSpaceOfDeletedKeys(t *testing.T) {
 	c := newClient(t)
 	c.store.Apply(1, RaiseCommand(Level))
 	const keys = 3000

@@ -32,7 +32,7 @@ type segments struct {
 
 func (s *segments) addOp(o *Op) {
 	const opField, valueField, argField = 2, 3, 16
-	s.makeRoom()
+	s.ensureCapacity()
 	if o.Bytes() < sharedBytes {
 		s.open = o.appendField(s.open)
 		return
@@ -68,7 +68,7 @@ func (s *segments) addHeader(n protowire.Number, size int) {
 }
 
 func (s *segments) addField(n protowire.Number, b []byte) {
-	s.makeRoom()
+	s.ensureCapacity()
 	s.addHeader(n, len(b))
 	if len(b) < sharedBytes {
 		s.open = append(s.open, b...)
@@ -78,8 +78,8 @@ func (s *segments) addField(n protowire.Number, b []byte) {
 	s.open = s.open[len(s.open):]
 }
 
-// makeRoom begins a new buffer if a short operation might not fit.
-func (s *segments) makeRoom() {
+// ensureCapacity begins a new buffer if a short operation might not fit.
+func (s *segments) ensureCapacity() {
 	if cap(s.open)-len(s.open) < 2*sharedBytes {
 		s.closed = field.Push(s.closed, s.open, nil)
 		s.open = make([]byte, 0, segmentBytes)

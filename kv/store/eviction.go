@@ -198,8 +198,8 @@ type Evictable struct {
 	Incomplete bool
 }
 
-// pagesPerSurvey is how many pages of records [Store.SurveyEvictable] examines, which takes about a millisecond.
-const pagesPerSurvey = 128
+// pagesPerCall is how many pages of records [Store.SurveyEvictable] examines, which takes about a millisecond.
+const pagesPerCall = 128
 
 // SurveyEvictable returns what may be evicted. It has to be called between commands, and again while the result is
 // incomplete, because it examines the existing keys in steps after the setting has changed or the store was loaded.
@@ -210,10 +210,10 @@ func (s *Store) SurveyEvictable() Evictable {
 	}
 	s.mustBeWhole()
 	e.hasMarks = e.tracker != nil
-	found, pages := Evictable{Setting: e.hash}, s.scale.Count(pagesPerSurvey)+1
+	found, pages := Evictable{Setting: e.hash}, s.scale.Count(pagesPerCall)+1
 	for db, t := range s.visibleTables() {
 		if t != nil {
-			pages = t.Survey(e.tracker, uint8(db), pages)
+			pages = t.MarkPages(e.tracker, uint8(db), pages)
 			_, bytes := t.Evictable()
 			found.Bytes += bytes
 		}

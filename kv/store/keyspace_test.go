@@ -143,7 +143,7 @@ func TestLongPopIsRememberedOrNotDone(t *testing.T) {
 	}
 	c.store.sessions.bytes += MaxRememberedBytes / 2
 	if got := c.do(redisOp("lpop q")); !strings.HasPrefix(got, `too-large "-OVERLOADED`) || c.store.Len() != 1 {
-		t.Errorf("without room to remember it, a pop gave %s and left %d keys", got, c.store.Len())
+		t.Errorf("without memory to remember it, a pop gave %s and left %d keys", got, c.store.Len())
 	}
 }
 

@@ -15,14 +15,14 @@ import (
 
 // ChangeLibrariesOp returns the [ChangeLibraries] of a subcommand.
 func ChangeLibrariesOp(c functions.Change) Op {
-	return Op{Kind: ChangeLibraries, Limit: int(c.Action), Offset: int64(c.Policy), Value: c.Argument, KeepTTL: c.Repeatable, Until: c.Room}
+	return Op{Kind: ChangeLibraries, Limit: int(c.Action), Offset: int64(c.Policy), Value: c.Argument, KeepTTL: c.Repeatable, Until: c.MemoryLimit}
 }
 
 // libraryChange is the inverse of [ChangeLibrariesOp]. Numbers that are out of range give an invalid change.
 func (o *Op) libraryChange() functions.Change {
 	action, policy := min(uint64(o.Limit), 255), min(uint64(o.Offset), 255)
 	return functions.Change{
-		Action: functions.Action(action), Policy: functions.Policy(policy), Argument: o.Value, Repeatable: o.KeepTTL, Room: o.Until,
+		Action: functions.Action(action), Policy: functions.Policy(policy), Argument: o.Value, Repeatable: o.KeepTTL, MemoryLimit: o.Until,
 	}
 }
 
@@ -118,14 +118,14 @@ func (s *Store) planLibraries(o *Op) (functions.Set, Result) {
 	s.copied(len(o.Value))
 	change := o.libraryChange()
 	if s.level < LimitsLevel {
-		change.Room = 0
+		change.MemoryLimit = 0
 	}
 	next, err := s.libraries.Apply(change, loader.register, &w)
 	if err != nil {
 		code = Failed
 		w.Error(err.Error())
 	}
-	if errors.Is(err, functions.ErrNoRoom) { // like any lack of memory, it aborts a transaction
+	if errors.Is(err, functions.ErrNoMemory) { // like any lack of memory, it aborts a transaction
 		code = OutOfMemory
 	}
 	if errors.Is(err, errNoBudget) || len(w.Buf) > s.env.ReplyBytes {

@@ -127,13 +127,13 @@ func TestFunctionsOnAFullNode(t *testing.T) {
 	}
 }
 
-func TestLibrariesGrowOnlyWithinTheirRoom(t *testing.T) {
-	load := func(version int, room int64) Op {
-		return ChangeLibrariesOp(functions.Change{Action: functions.Load, Policy: functions.Replace, Argument: versionLibrary(version), Room: room})
+func TestLibrariesGrowOnlyWithinTheirLimit(t *testing.T) {
+	load := func(version int, limit int64) Op {
+		return ChangeLibrariesOp(functions.Change{Action: functions.Load, Policy: functions.Replace, Argument: versionLibrary(version), MemoryLimit: limit})
 	}
 	c := newClient(t)
 	c.raise(FidelityLevel)
-	c.logs("$8 versions", load(1, 1)) // a released store knows no room
+	c.logs("$8 versions", load(1, 1)) // a released store knows no such limit
 	c.raise(LimitsLevel)
 	c.logs("$8 versions", load(2, 1))
 	used := int64(c.store.MemoryBytes())

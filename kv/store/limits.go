@@ -98,7 +98,7 @@ const (
 	maxLongRemembered = 1 << 30
 )
 
-// maxSerial leaves room to add to a serial.
+// maxSerial is low enough that adding to a serial cannot overflow.
 const maxSerial = 1 << 62
 
 // The longest encodings of everything in a message except keys and values.

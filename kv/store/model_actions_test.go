@@ -372,13 +372,13 @@ func (r *modelRun) abandon() {
 }
 
 func (r *modelRun) evict() {
-	survey := func(s *Store) Evictable {
+	evictable := func(s *Store) Evictable {
 		for s.SurveyEvictable().Incomplete {
 		}
 		return s.SurveyEvictable()
 	}
 	g := r.home()
-	if got, want := survey(g.busy), survey(g.reloaded()); got != want {
+	if got, want := evictable(g.busy), evictable(g.reloaded()); got != want {
 		r.fail("the busy replica may evict %+v, and the reference %+v", got, want)
 	}
 	if encoded := g.busy.ChooseVictims(r.IntN(1 + g.busy.MemoryBytes())); encoded != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 )
 
-// run runs a command whose results may take up to room bytes. The next command reuses the memory of the results.
-func (s *Store) run(c *Command, room int) Reply {
+// run runs a command whose results may take up to replyLimit bytes. The next command reuses the memory of the results.
+func (s *Store) run(c *Command, replyLimit int) Reply {
 	s.results = s.results[:0]
 	if s.meetsLock(c) {
 		return Reply{Verdict: Locked}
@@ -18,7 +18,7 @@ func (s *Store) run(c *Command, room int) Reply {
 	if s.isMisplaced(c) {
 		return Reply{Verdict: Misplaced, Layout: new(s.Layout())}
 	}
-	reply := s.runWithin(c, s.limitsOf(c).steps, room)
+	reply := s.runWithin(c, s.limitsOf(c).steps, replyLimit)
 	if s.metLock {
 		s.metLock = false
 		return Reply{Verdict: Locked}
@@ -30,11 +30,11 @@ func (s *Store) run(c *Command, room int) Reply {
 }
 
 // runWithin is run with a budget of steps, for a command whose declared keys are not locked.
-func (s *Store) runWithin(c *Command, steps, room int) Reply {
+func (s *Store) runWithin(c *Command, steps, replyLimit int) Reply {
 	if len(c.Parts) > 0 {
 		steps = s.scale.Count(partsSteps)
 	}
-	scripted := s.setBudget(c, steps, room)
+	scripted := s.setBudget(c, steps, replyLimit)
 	s.results = slices.Grow(s.results[:0], len(c.Ops))
 	if s.ceiling.bytes > 0 {
 		s.dropCachedScripts(c.Ops)
@@ -69,14 +69,14 @@ func (s *Store) runWithin(c *Command, steps, room int) Reply {
 }
 
 // setBudget prepares for the operations of a command, and reports whether they include a script.
-func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
+func (s *Store) setBudget(c *Command, steps, replyLimit int) (scripted bool) {
 	l, overhead := s.limitsOf(c), maxResultBytes
 	if scripted = HasScript(c.Ops); scripted || has(c.Ops, Do) {
 		overhead += maxErrorBytes
 	}
-	s.env.Crowded, s.env.Large, s.env.Pace = room < l.replyBytes, l == &largeLimits, s.pacer
+	s.env.Crowded, s.env.Large, s.env.Pace = replyLimit < l.replyBytes, l == &largeLimits, s.pacer
 	if len(c.Parts) > 0 {
-		room = min(room, s.scale.Bytes(partsReplyBytes))
+		replyLimit = min(replyLimit, s.scale.Bytes(partsReplyBytes))
 	}
 	s.edits.Scale = s.scale
 	s.env.Keyspace, s.env.Undo, s.env.Steps = redisKeyspace{&s.keyspace}, &s.edits, steps
@@ -85,7 +85,7 @@ func (s *Store) setBudget(c *Command, steps, room int) (scripted bool) {
 	}
 	s.env.Publisher, s.env.Notifier = publisher{s}, redisKeyspace{&s.keyspace}
 	s.env.Level = s.level
-	s.env.ReplyBytes = min(room, l.replyBytes-len(c.Ops)*overhead)
+	s.env.ReplyBytes = min(replyLimit, l.replyBytes-len(c.Ops)*overhead)
 	s.padding, s.valueBytes = l.paddingBytes, l.valueBytes
 	if s.scale > 0 && s.reading.active && l == &usualLimits && s.level >= LargeLevel { // a router repeats the read as a large one
 		s.valueBytes = s.scale.Bytes(s.valueBytes)

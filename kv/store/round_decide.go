@@ -64,7 +64,7 @@ func (s *Store) admitAnswers(answers []Answer) (sessions []*session, objections 
 		s.pace(stepsPerOperation)
 		sessions[i], verdicts[i] = s.sessions.admit(a.Session, s.stamp)
 	}
-	room, reportRoom := s.sessions.longestReply(s.level), 0
+	replyBytesLeft, reportBytesLeft := s.sessions.longestReply(s.level), 0
 	for i, a := range answers {
 		var instead []byte
 		switch session := sessions[i]; {
@@ -75,17 +75,17 @@ func (s *Store) admitAnswers(answers []Answer) (sessions []*session, objections 
 		case session.replies[a.Session.Serial] != nil:
 			instead = session.reply(a.Session.Serial, s.pacer)
 			s.duplicates++
-		case len(a.Reply) > max(room, MaxRememberedReply), s.exceedsQuota(session, a.Session.Serial, a.Quota):
+		case len(a.Reply) > max(replyBytesLeft, MaxRememberedReply), s.exceedsQuota(session, a.Session.Serial, a.Quota):
 			instead = Reply{Verdict: Crowded}.AppendTo(nil)
 		default:
-			room -= len(a.Reply)
+			replyBytesLeft -= len(a.Reply)
 			continue
 		}
 		if objections == nil {
-			objections, reportRoom = make([][]byte, len(answers)), max(len(instead), MaxValueBytes)
+			objections, reportBytesLeft = make([][]byte, len(answers)), max(len(instead), MaxValueBytes)
 		}
-		if len(instead) <= reportRoom { // otherwise the next Decide reports it
-			objections[i], reportRoom = instead, reportRoom-len(instead)
+		if len(instead) <= reportBytesLeft { // otherwise the next Decide reports it
+			objections[i], reportBytesLeft = instead, reportBytesLeft-len(instead)
 		}
 	}
 	return sessions, objections

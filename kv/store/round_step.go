@@ -171,7 +171,7 @@ func (s *Store) runTentatively(o *Op, seeds *seeder) Result {
 }
 
 // encodeWrites returns the [participant.pending] of a step that has just run dry. A write that met a limit is replaced
-// by a mark, so that it fails again whatever room the real run has.
+// by a mark, so that it fails again whatever limits the real run has.
 func (s *Store) encodeWrites(c *Command) (encoded []byte) {
 	size := 0
 	for i := 1; i < len(c.Ops); i++ {

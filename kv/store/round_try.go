@@ -124,10 +124,10 @@ func (s *Store) settleInTrial() {
 			s.copyToTrial(key)
 		}
 	}
-	replies, room := t.scratch.replies.Buf, t.scratch.env.ReplyBytes
+	replies, replyBytes := t.scratch.replies.Buf, t.scratch.env.ReplyBytes
 	t.scratch.replies.Buf = nil // the results so far refer to it
 	s.steps += t.scratch.runForReal(pending)
-	t.scratch.replies.Buf, t.scratch.env.ReplyBytes = replies, room
+	t.scratch.replies.Buf, t.scratch.env.ReplyBytes = replies, replyBytes
 }
 
 // copyToTrial gives the scratch store the records of a key, the first time that it needs them. Values are shared until

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/data/table"
 )
 
-// A scan visits keys in byte order, and its cursor has room only for the hash of a key. Two things could keep it from ending,
+// A scan visits keys in byte order, and its cursor holds only the hash of a key. Two things could keep it from ending,
 // so a store remembers its latest scans, and makes their pages grow in these cases:
 //
 //   - A writer adds keys in front of the scan as fast as the client reads them. A page grows by the number of keys in a row that
@@ -166,7 +166,7 @@ func (s *Store) endPage(m *scanMemory, key string, p scanProgress) {
 	}
 }
 
-// add appends the end of a page. It makes room by dropping a page that was continued, so that a fast scan does not displace
+// add appends the end of a page. At the limit it drops a page that was continued, so that a fast scan does not displace
 // a slow scan. The newest pages stay, because their requests may be repeated.
 func (m *scanMemory) add(end scanEnd, limit int) {
 	if len(m.ends) >= limit {

@@ -15,7 +15,7 @@ const scriptBytesPerStep = 64
 
 // Call implements [lua.Host].
 func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
-	s, w := r.store, &r.room.rendered
+	s, w := r.store, &r.buffers.rendered
 	w.Buf, w.RESP3, s.replies.Buf = emptiedReply(w.Buf), resp3, s.replies.Buf[:0]
 	r.charge(stepsPerOperation)
 	if s.program != nil {
@@ -49,13 +49,13 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 	if !row.Is(redis.Typed) && !row.Publishes() {
 		return r.evaluate(row, args, w)
 	}
-	t := &r.room.translation
+	t := &r.buffers.translation
 	t.withoutIfEq = s.level < StandaloneLevel
 	if problem := t.Translate(row, args, resp3); problem != "" {
 		w.Error(problem)
 		return w.Buf
 	}
-	if row.Publishes() && r.hasCounts() && !r.room.machine.ResultUnused() {
+	if row.Publishes() && r.hasCounts() && !r.buffers.machine.ResultUnused() {
 		r.publish(row, t.Ops, w)
 		return w.Buf
 	}
@@ -63,11 +63,11 @@ func (r *scriptRun) Call(args [][]byte, resp3 bool) []byte {
 		w.Error(problem)
 		return w.Buf
 	}
-	if results := r.room.results; len(results) == 1 && t.Ops[0].Kind == Do {
+	if results := r.buffers.results; len(results) == 1 && t.Ops[0].Kind == Do {
 		return results[0].Value
 	}
-	t.Render(w, r.room.results)
-	clear(r.room.results) // or a long value would be held a third time when the script copies its reply
+	t.Render(w, r.buffers.results)
+	clear(r.buffers.results) // or a long value would be held a third time when the script copies its reply
 	return w.Buf
 }
 
@@ -85,7 +85,7 @@ func emptiedReply(b []byte) []byte {
 // evaluate runs a command that is one [Do], and returns its reply. Unlike [scriptRun.runOps], it does not have to look
 // up the command again for each of its properties.
 func (r *scriptRun) evaluate(row *redis.Command, args [][]byte, w *reply.Writer) []byte {
-	s, o := r.store, &r.room.call[0]
+	s, o := r.store, &r.buffers.call[0]
 	*o = Op{Kind: Do, Args: args, DB: r.db, RESP3: w.RESP3}
 	for key := range row.Keys.In(args) {
 		if s.isKeyTooLong(key) {
@@ -96,7 +96,7 @@ func (r *scriptRun) evaluate(row *redis.Command, args [][]byte, w *reply.Writer)
 			o.Key = key
 		}
 	}
-	if s.predates(r.room.call[:]) {
+	if s.predates(r.buffers.call[:]) {
 		w.Error(redis.SyntaxError)
 		return w.Buf
 	}
@@ -113,7 +113,7 @@ func (s *Store) predates(ops []Op) bool {
 
 // reachAnyKey prepares for a SORT with patterns, or returns the error.
 func (r *scriptRun) reachAnyKey(row *redis.Command, args [][]byte) (problem string) {
-	if r.op.Rules != "" && !r.room.rules.decode(r.op.Rules).AllowsAnyKey(row, args) {
+	if r.op.Rules != "" && !r.buffers.rules.decode(r.op.Rules).AllowsAnyKey(row, args) {
 		return "ERR BY and GET options of SORT denied due to insufficient ACL permissions: they need access to all keys"
 	}
 	if slices.ContainsFunc(args, r.store.isKeyTooLong) {
@@ -132,7 +132,7 @@ func (r *scriptRun) prepareRemote(args [][]byte) [][]byte {
 	if p.whole {
 		p.forced = r.flags&lua.AllowOOM != 0
 	}
-	if r.room.machine.ResultUnused() {
+	if r.buffers.machine.ResultUnused() {
 		p.need = Unneeded
 	}
 	isLong := func(arg []byte) bool { return r.store.env.LongStrings.Accepts(len(arg)) } // see [lua.Machine.LongStrings]
@@ -253,10 +253,10 @@ func (r *scriptRun) awaitRelease() {
 	panic(scriptAbort{TooLarge, scriptCallTooLarge})
 }
 
-// runOps runs the operations of one command in the script's database, and leaves their results in the room. It returns
+// runOps runs the operations of one command in the script's database, and leaves their results in r.buffers. It returns
 // the error if they are invalid.
 func (r *scriptRun) runOps(ops []Op) (problem string) {
-	s, room := r.store, r.room
+	s, buffers := r.store, r.buffers
 	SetDB(ops, r.db)
 	for i := range ops {
 		needsLevel := s.maxKeyBytes() < MaxKeyBytes && ops[i].HasLongKey()
@@ -267,13 +267,13 @@ func (r *scriptRun) runOps(ops []Op) (problem string) {
 	if s.predates(ops) {
 		return redis.SyntaxError
 	}
-	clear(room.results) // otherwise the results of a longer command would keep their values alive
-	room.results = room.results[:0]
+	clear(buffers.results) // otherwise the results of a longer command would keep their values alive
+	buffers.results = buffers.results[:0]
 	s.limitScriptReply()
 	for i := range ops {
 		o := &ops[i]
-		room.results = append(room.results, Result{})
-		r.runOp(o, o.IsWrite(), o.grows(), &room.results[i])
+		buffers.results = append(buffers.results, Result{})
+		r.runOp(o, o.IsWrite(), o.grows(), &buffers.results[i])
 	}
 	return ""
 }

@@ -11,19 +11,19 @@ const maxListedCallBytes = 16 << 10
 
 // A callList collects the first commands that a script calls, for MONITOR.
 type callList struct {
-	calls [][]byte // each is a database and the arguments
-	room  int      // in bytes; negative once a call has not fitted
+	calls     [][]byte // each is a database and the arguments
+	bytesLeft int      // negative once a call has not fitted
 }
 
 // add notes one command. It does nothing if l is nil.
 func (l *callList) add(db uint8, args [][]byte) {
-	if l == nil || l.room < 0 || len(l.calls) == MaxScanKeys {
+	if l == nil || l.bytesLeft < 0 || len(l.calls) == MaxScanKeys {
 		return
 	}
 	call := []byte{db}
 	for _, arg := range args {
-		l.room -= len(arg) + maxEntryBytes
-		if l.room < 0 {
+		l.bytesLeft -= len(arg) + maxEntryBytes
+		if l.bytesLeft < 0 {
 			return
 		}
 		call = field.AppendElement(call, 1, arg)
@@ -36,7 +36,7 @@ func (s *Store) evalListingCalls(o *Op) Result {
 	if !o.ListCalls {
 		return s.evalListingReads(o)
 	}
-	s.listedCalls = &callList{room: s.scale.Bytes(maxListedCallBytes)}
+	s.listedCalls = &callList{bytesLeft: s.scale.Bytes(maxListedCallBytes)}
 	result := s.evalListingReads(o)
 	result.setListedCalls(s.listedCalls.calls)
 	s.listedCalls = nil

@@ -83,7 +83,7 @@ func (r *scriptRun) selectDB(args [][]byte, w *reply.Writer) {
 func (r *scriptRun) dbsize(_ [][]byte, w *reply.Writer) {
 	r.mustOwnMatches(nil)
 	r.runOps([]Op{{Kind: Size}})
-	w.Integer(r.room.results[0].Number)
+	w.Integer(r.buffers.results[0].Number)
 }
 
 func (r *scriptRun) flush(args [][]byte, w *reply.Writer) {
@@ -258,15 +258,15 @@ func (r *scriptRun) matchingKeys(f keyFilter, from string, progress *scanProgres
 			return true
 		}
 		bytes += len(found.Key) + scriptKeyOverhead
-		s.requireRoomForKeys(bytes)
+		s.requireMemoryForKeys(bytes)
 		keys = append(keys, found.Key)
 		return true
 	})
 	return keys, next
 }
 
-// requireRoomForKeys ends a script that could not hold a list of keys with the given memory.
-func (s *Store) requireRoomForKeys(bytes int) {
+// requireMemoryForKeys ends a script that could not hold a list of keys with the given memory.
+func (s *Store) requireMemoryForKeys(bytes int) {
 	switch {
 	case bytes <= maxScriptReplyBytes:
 	case s.level < LimitsLevel || bytes > 2*lua.MaxMemoryBytes:

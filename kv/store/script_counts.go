@@ -119,11 +119,11 @@ func (r *scriptRun) publish(row *redis.Command, ops []Op, w *reply.Writer) {
 		w.Error(problem)
 		return
 	}
-	if result := &r.room.results[0]; result.Code != OK {
+	if result := &r.buffers.results[0]; result.Code != OK {
 		w.Buf = append(w.Buf, result.Value...)
 		return
 	}
-	if s := r.store; s.program == nil && r.room.machine.ResultReturned() {
+	if s := r.store; s.program == nil && r.buffers.machine.ResultReturned() {
 		s.events.Messages[len(s.events.Messages)-1].countFor = len(s.results) + 1 // see [WithReceivers]
 		w.Count(0)
 		return

@@ -40,7 +40,7 @@ func (r *scriptRun) denial(row *redis.Command, args [][]byte) acl.Denial {
 	if r.op.Rules == "" {
 		return acl.Denial{}
 	}
-	rules := r.room.rules.decode(r.op.Rules)
+	rules := r.buffers.rules.decode(r.op.Rules)
 	r.charge(len(r.op.Rules)/8 + int(rules.MatchWork(row, args)/16))
 	return rules.Check(row, args)
 }

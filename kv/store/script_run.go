@@ -15,7 +15,7 @@ import (
 // the format of the log.
 const (
 	scriptReplyTooLong  = "ERR the script's reply exceeds the limit of its command or transaction, and the script had no effect"
-	scriptReplyNoRoom   = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
+	scriptReplyCrowded  = "OVERLOADED the partition has no room to keep another large reply; nothing happened, so it may be tried again"
 	scriptCallTooLarge  = "ERR a command in the script exceeds the work limit or the reply limit of scripts, and the script had no effect"
 	scriptWroteTooMuch  = "ERR the scripts of one command or transaction exceed the limit of 256 MiB of written data, and had no effect"
 	scriptOverAllowance = "ERR the script needs more memory than a node can spare, and had no effect; split the work, or raise --memory-budget"
@@ -27,7 +27,7 @@ const (
 type scriptRun struct {
 	store    *Store
 	op       *Op
-	room     *scriptRoom
+	buffers  *scriptBuffers
 	db       uint8 // the database that the script has selected
 	readOnly bool
 	wrote    bool
@@ -42,8 +42,8 @@ type scriptRun struct {
 	savedBytes   int        // see [lua.Machine.SavedBytes]
 }
 
-// A scriptRoom is memory that successive scripts reuse.
-type scriptRoom struct {
+// scriptBuffers is the memory that successive scripts reuse.
+type scriptBuffers struct {
 	machine     lua.Machine
 	rules       decodedRules
 	call        [1]Op // the last command, if it needed no translation
@@ -62,10 +62,10 @@ type scriptAbort struct {
 // eval runs a script, whose text is available. An error of the script keeps its writes. Every other failure undoes
 // all that is not committed: see [Command.validateScripts].
 func (s *Store) eval(o *Op) Result {
-	if s.scriptRoom == nil {
-		s.scriptRoom = new(scriptRoom)
+	if s.scriptBuffers == nil {
+		s.scriptBuffers = new(scriptBuffers)
 	}
-	r := scriptRun{store: s, op: o, db: o.DB, refusal: o.Refusal, room: s.scriptRoom}
+	r := scriptRun{store: s, op: o, db: o.DB, refusal: o.Refusal, buffers: s.scriptBuffers}
 	out, start := s.replies, len(s.replies.Buf)
 	out.RESP3 = o.RESP3
 
@@ -73,9 +73,9 @@ func (s *Store) eval(o *Op) Result {
 	steps, replyBytes, crowded, replyAllowed := s.env.Steps, s.env.ReplyBytes, s.env.Crowded, s.env.ReplyAllowed
 	allowed := s.env.Allowance
 	s.limitScriptReply()
-	r.room.machine.MemoryLimit, r.room.machine.LongStrings = s.scriptMemory(), s.env.LongStrings
+	r.buffers.machine.MemoryLimit, r.buffers.machine.LongStrings = s.scriptMemory(), s.env.LongStrings
 	r.reserve = max(steps-MaxScriptSteps, 0)
-	s.env.Steps, s.env.Crowded, s.replies = steps-r.reserve, false, r.room.replies
+	s.env.Steps, s.env.Crowded, s.replies = steps-r.reserve, false, r.buffers.replies
 	s.undoable = true
 	end := r.run(&out)
 	s.pace(0) // run mistakes a job's cancellation for a bug; this resumes the cancellation
@@ -83,9 +83,9 @@ func (s *Store) eval(o *Op) Result {
 	if replyAllowed {
 		replyBytes += s.env.Allowance - allowed
 	}
-	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.room.replies = steps-used, replyBytes, crowded, s.replies
+	s.env.Steps, s.env.ReplyBytes, s.env.Crowded, r.buffers.replies = steps-used, replyBytes, crowded, s.replies
 	s.env.ReplyAllowed = replyAllowed
-	r.room.release()
+	r.buffers.release()
 	s.use(o.DB)
 	if s.program != nil {
 		s.program.need, s.program.forced, s.program.whole = Unneeded, false, false
@@ -97,7 +97,7 @@ func (s *Store) eval(o *Op) Result {
 		case replyAllowed:
 			end = s.abortOverAllowance(s.env.Allowance + excess)
 		case crowded:
-			end.text = scriptReplyNoRoom
+			end.text = scriptReplyCrowded
 		}
 	}
 	if end.text != "" {
@@ -141,9 +141,9 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		out.Error(problem)
 		return scriptAbort{code: Failed}
 	}
-	switch err := callee.run(&r.room.machine, r.host(), o, out); err {
+	switch err := callee.run(&r.buffers.machine, r.host(), o, out); err {
 	case nil:
-		r.savedBytes = r.room.machine.SavedBytes
+		r.savedBytes = r.buffers.machine.SavedBytes
 		return scriptAbort{code: OK}
 	case lua.ErrScript:
 		if r.wrote {
@@ -151,7 +151,7 @@ func (r *scriptRun) run(out *reply.Writer) (end scriptAbort) {
 		}
 		return scriptAbort{code: Failed}
 	default:
-		if needed := r.room.machine.NeededBytes; needed > 0 {
+		if needed := r.buffers.machine.NeededBytes; needed > 0 {
 			return s.abortOverAllowance(needed / 2)
 		}
 		return scriptAbort{TooLarge, err.Error()}
@@ -194,11 +194,11 @@ var refusalTexts = map[Code]string{
 }
 
 // release drops the references that the last script's commands left behind.
-func (room *scriptRoom) release() {
-	room.call[0] = Op{}
-	room.translation.Ops = recycle(room.translation.Ops[:cap(room.translation.Ops)], keptOps)[:0]
-	room.results = recycle(room.results[:cap(room.results)], keptOps)[:0]
-	for _, w := range []*reply.Writer{&room.replies, &room.rendered} {
+func (buffers *scriptBuffers) release() {
+	buffers.call[0] = Op{}
+	buffers.translation.Ops = recycle(buffers.translation.Ops[:cap(buffers.translation.Ops)], keptOps)[:0]
+	buffers.results = recycle(buffers.results[:cap(buffers.results)], keptOps)[:0]
+	for _, w := range []*reply.Writer{&buffers.replies, &buffers.rendered} {
 		if w.Buf = w.Buf[:0]; cap(w.Buf) > keptBytes {
 			w.Buf = nil
 		}

@@ -57,7 +57,7 @@ func (r *scriptRun) countWritten(bytes int) {
 		panic(scriptAbort{TooLarge, scriptWroteTooMuch})
 	}
 	// A sorted set holds each member twice, and a script must be able to move one.
-	if needed := s.running.written - r.room.machine.LongestBytes(); needed > s.allowed(maxScriptWriteBytes) {
+	if needed := s.running.written - r.buffers.machine.LongestBytes(); needed > s.allowed(maxScriptWriteBytes) {
 		panic(s.abortOverAllowance(needed))
 	}
 }

@@ -123,10 +123,10 @@ func (ss *sessions) begin(c Session, stamp uint64) (*session, Verdict) {
 	return ss.add(sessionKey{c.ID, c.Born}, stamp, c.Acked), Applied
 }
 
-// roomAfter returns zero while there is room for new sessions. Otherwise it returns a stamp after which the least
+// expiryStamp returns zero while the store accepts new sessions. Otherwise it returns a stamp after which the least
 // recently used 1/64 of the sessions has expired. Sessions are only ever dropped by expiry, so none of their commands
 // can run again.
-func (ss *sessions) roomAfter() uint64 {
+func (ss *sessions) expiryStamp() uint64 {
 	if len(ss.byKey) < MaxSessions {
 		return 0
 	}

@@ -176,7 +176,7 @@ func TestMaxSessions(t *testing.T) {
 	c.verdict(Applied, read(1))
 }
 
-// While stamps stand still, short-lived clients fill the store with sessions. The leader makes room by using a later
+// While stamps stand still, short-lived clients fill the store with sessions. The leader expires some by using a later
 // stamp. The least recently used session then expires, and its client is told so.
 func TestRoomAfter(t *testing.T) {
 	c := newClient(t)
@@ -184,7 +184,7 @@ func TestRoomAfter(t *testing.T) {
 	add := func(id uint64) Command { return count(id, c.stamp, 1, 0) }
 	for id := uint64(1); id <= MaxSessions; id++ {
 		if after := c.store.RoomAfter(); after != 0 {
-			t.Fatalf("with %d sessions there is no room before %d", id-1, after)
+			t.Fatalf("with %d sessions no session is accepted before %d", id-1, after)
 		}
 		used[id] = c.stamp + 1
 		c.apply(add(id))
@@ -199,7 +199,7 @@ func TestRoomAfter(t *testing.T) {
 	c.counted(fmt.Sprint(MaxSessions + 1))
 	for id := range uint64(MaxSessions / 64) {
 		if after := c.store.RoomAfter(); after != 0 {
-			t.Fatalf("%d sessions later there is no room before %d", id, after)
+			t.Fatalf("%d sessions later no session is accepted before %d", id, after)
 		}
 		c.verdict(Applied, add(MaxSessions+2+id))
 	}

@@ -40,22 +40,22 @@ type Store struct {
 	readAllowance allowance // see AllowReads
 
 	// Buffers for the current command, which the next command reuses.
-	command     entry
-	settling    entry // the pending step that the current command runs
-	env         redis.Env
-	replies     reply.Writer     // the replies to its Dos
-	longStrings longstring.Table // what those replies refer to
-	results     []Result
-	buffer      []byte
-	running     commandScripts
-	ceiling     ceiling
-	memoryLimit memoryLimit
-	allowance   allowance
-	excess      int         // what it would have added, if it was undone for its ceiling
-	metLock     bool        // one of its scripts has met a lock, and was undone
-	scriptRoom  *scriptRoom // nil until the first script
-	listedReads *readList   // nil unless a script with [Op.ListReads] is running
-	listedCalls *callList   // likewise for [Op.ListCalls]
+	command       entry
+	settling      entry // the pending step that the current command runs
+	env           redis.Env
+	replies       reply.Writer     // the replies to its Dos
+	longStrings   longstring.Table // what those replies refer to
+	results       []Result
+	buffer        []byte
+	running       commandScripts
+	ceiling       ceiling
+	memoryLimit   memoryLimit
+	allowance     allowance
+	excess        int            // what it would have added, if it was undone for its ceiling
+	metLock       bool           // one of its scripts has met a lock, and was undone
+	scriptBuffers *scriptBuffers // nil until the first script
+	listedReads   *readList      // nil unless a script with [Op.ListReads] is running
+	listedCalls   *callList      // likewise for [Op.ListCalls]
 
 	inspected entry // a buffer for a request that is only inspected, perhaps while a job is suspended
 }
@@ -86,9 +86,9 @@ func (s *Store) Len() (keys int) {
 	return keys
 }
 
-// RoomAfter returns zero if there is room for new sessions, and otherwise a stamp that the next command must exceed to
-// make room. This is needed when stamps stand still, or when clients arrive faster than sessions expire.
-func (s *Store) RoomAfter() uint64 { return s.sessions.roomAfter() }
+// RoomAfter returns zero if the store accepts new sessions, and otherwise a stamp that the next command must exceed to
+// expire some sessions. This is needed when stamps stand still, or when clients arrive faster than sessions expire.
+func (s *Store) RoomAfter() uint64 { return s.sessions.expiryStamp() }
 
 // Hash returns a running hash of everything applied: stamps, commands and their results.
 // It is equal in all replicas that have applied the same entries.
@@ -283,7 +283,7 @@ const (
 	keptCommands = 64
 )
 
-// recycle clears a slice for the next command, or drops it if it has room for more than kept elements. A longer one is
+// recycle clears a slice for the next command, or drops it if its capacity exceeds kept elements. A longer one is
 // kept, up to a bound, while commands fill a good part of it, because a busy store gets one long batch after another.
 func recycle[T any](s []T, kept int) []T { return recycleBusy(s, kept, false) }
 

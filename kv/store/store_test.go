@@ -257,7 +257,7 @@ func TestMaxOps(t *testing.T) {
 	command := Command{Session: Session{math.MaxUint64, 1, maxSerial, maxSerial - 1}, Ops: ops}.AppendTo(nil)
 	reply := c.decode(c.store.Apply(2, command))
 	if reply.Verdict != Applied || string(reply.Results[MaxOps-1].Value) != long {
-		t.Error("no room for the longest value in the longest batch")
+		t.Error("the longest value does not fit into the longest batch")
 	}
 }
 
@@ -367,13 +367,13 @@ func TestLongCommandIsReleased(t *testing.T) {
 	c.do(slices.Repeat([]Op{op(Get, "k", "")}, keptOps+1)...)
 	c.do(op(Put, "k", strings.Repeat("x", 2*keptBytes)))
 	if ops := cap(c.store.command.Ops); ops <= keptOps {
-		t.Errorf("one short command has left room for only %d operations", ops)
+		t.Errorf("one short command has left capacity for only %d operations", ops)
 	}
 	for range keptCommands {
 		c.do(op(Get, "k", ""))
 	}
 	if ops := cap(c.store.command.Ops); ops > keptOps {
-		t.Errorf("keeps room for %d operations", ops)
+		t.Errorf("keeps capacity for %d operations", ops)
 	}
 	if size := cap(c.store.buffer); size > 2*keptBytes {
 		t.Errorf("keeps a buffer of %d bytes", size)

@@ -601,7 +601,7 @@
 - id: HM13
   bug: optional moves take the room that a successor needs for the replicas of its predecessor
   package: kv/controller
-  checks: [TestSuccessorKeepsRoomForTheReplicasOfItsPredecessor]
+  checks: [TestSuccessorKeepsCapacityForTheReplicasOfItsPredecessor]
 - id: TN01
   bug: a new master hands over before the clients that waited for it have arrived
   package: kv/server/resp
@@ -3006,27 +3006,27 @@
 - id: WH01
   bug: healing fills a node to its limit
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 - id: WH02
   bug: healing fills a disk
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 - id: WH03
   bug: a few evictable keys exempt a node from the limit of healing
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 - id: WH04
   bug: healing continues although the data has outgrown its destination
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 - id: WH05
   bug: a group that has dropped its dead owner is healed without a limit
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 - id: WH06
   bug: forced healing also covers the node's next failure
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 - id: WH07
   bug: rebalancing takes the room that a lost replica needs
   package: kv/controller
@@ -3038,7 +3038,7 @@
 - id: WH09
   bug: healing ignores the log that a restarted partition has not replayed
   package: kv/controller
-  checks: [TestHealingLeavesRoom]
+  checks: [TestHealingLeavesHeadroom]
 
 # The loss of nodes and zones
 - id: DZ01
@@ -3068,7 +3068,7 @@
 - id: DZ07
   bug: healing after a second death fills a node
   package: kv/controller
-  checks: [TestSecondDeathLeavesRoom]
+  checks: [TestSecondDeathLeavesHeadroom]
 - id: DZ08
   bug: status ignores the balancing that follows other moves
   package: sim/cluster
@@ -3788,7 +3788,7 @@
 - id: FU12
   bug: the partition count rises although the new copies of the libraries do not fit
   package: kv/controller
-  checks: [TestMorePartitionsNeedRoomForLibraries]
+  checks: [TestMorePartitionsNeedMemoryForLibraries]
 
 # Scripts that remove data
 - id: RM01

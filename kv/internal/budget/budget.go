@@ -86,5 +86,5 @@ func For(dataBytes int64) int64 {
 	return MinBytes + int64(sort.Search(mostMiB, holds))*mib
 }
 
-// toInt converts a size, and leaves room to double it on a 32-bit machine.
+// toInt converts a size, and limits it so that it can be doubled on a 32-bit machine.
 func toInt(bytes int64) int { return int(min(bytes, math.MaxInt/2)) }

@@ -11,7 +11,7 @@ import (
 )
 
 func TestACallDoesNotWaitForAbandonedCalls(t *testing.T) {
-	mset := "MSET" + strings.Repeat(" a 1 b 1", 50) // a scaled round has room for one
+	mset := "MSET" + strings.Repeat(" a 1 b 1", 50) // a scaled round holds only one
 	w := newScaledWorld(t, 50)
 	w.do(mset, "[OK]")
 	for near := range actors.NodeID(3) {

@@ -91,8 +91,8 @@ func New(partitions int, c router.ActorConfig, work peer.WorkLimits) *Actor {
 // limit returns a built-in limit of memory, reduced to the allowance.
 func (a *Actor) limit(builtIn int) int { return min(builtIn, cmp.Or(a.allowance, builtIn)) }
 
-// hasRoomForReplies reports whether clients have fetched enough long replies for another round to begin.
-func (a *Actor) hasRoomForReplies() bool { return a.downloads.Bytes() < a.limit(maxReplyBytes)/2 }
+// hasMemoryForReplies reports whether clients have fetched enough long replies for another round to begin.
+func (a *Actor) hasMemoryForReplies() bool { return a.downloads.Bytes() < a.limit(maxReplyBytes)/2 }
 
 // Receive handles one message.
 func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
@@ -108,7 +108,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case message.Response:
 		a.receiveResponse(from, m)
 	case wire.NodeStatus:
-		a.mover.survey.receive(ring.NodeID(from.Node), m, ctx.Now())
+		a.mover.capacities.receive(ring.NodeID(from.Node), m, ctx.Now())
 	case wire.Census:
 		if a.round != nil {
 			a.round.audiences.receive(m)
@@ -124,7 +124,7 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.expire()
 	case nextTurn:
 		if a.task != nil {
-			a.task.rested = true
+			a.task.resumed = true
 		}
 	case nextMove, gatheringEnds: // Flush begins the move or the round
 	case wire.ClusterMap:
@@ -205,7 +205,7 @@ func (a *Actor) advance() bool {
 		a.addPartitions(len(a.router.Map().Owners))
 	case a.epoch != 0 && a.isMoveDue():
 		a.startTask(a.runMove)
-	case a.epoch != 0 && len(a.calls.waiting) > 0 && !a.gathering.waits(a.ctx.Now()) && a.hasRoomForReplies():
+	case a.epoch != 0 && len(a.calls.waiting) > 0 && !a.gathering.waits(a.ctx.Now()) && a.hasMemoryForReplies():
 		a.startTask(a.runRound)
 	default:
 		return false

@@ -45,7 +45,7 @@ const (
 	// the limit is maxSharedReplies.
 	maxReplies       = 50_000
 	maxSharedReplies = 8192
-	// maxReplyBytes leaves room for the rest of a decision.
+	// maxReplyBytes leaves space for the rest of a decision.
 	maxReplyBytes = store.MaxLargeCommandBytes - 2*maxRoundReplyBytes
 	// maxRoundReplyBytes limits the replies of all calls but the first.
 	maxRoundReplyBytes = 4 << 20

@@ -76,7 +76,7 @@ func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
 	case !a.gate.Admits(a.ctx.Self().Node, from.Node):
 		c.Send(a.ctx, message.Response{Outcome: message.NotLeader})
 	case q.Download != 0:
-		if len(a.calls.waiting) > 0 && !a.hasRoomForReplies() {
+		if len(a.calls.waiting) > 0 && !a.hasMemoryForReplies() {
 			a.downloads.DropIfSlow(q, a.ctx.Now())
 		}
 		a.respond(c, a.downloads.Fetch(q, a.ctx.Now()))

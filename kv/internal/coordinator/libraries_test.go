@@ -122,7 +122,7 @@ func (w *world) resize(from, to int) {
 	}
 }
 
-// At this scale, a round has room for only one copy of the library.
+// At this scale, a round holds only one copy of the library.
 func TestReusedPartitionsGetTheLibraries(t *testing.T) {
 	w := newScaledWorld(t, 60)
 	w.loadVersion(1)

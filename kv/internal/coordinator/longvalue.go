@@ -65,7 +65,7 @@ func (a *Actor) restartCopy(db uint8) {
 func (a *Actor) copyPiece(m move, db uint8) error {
 	c, key := &a.mover.long, []byte(a.mover.long.key)
 	v := &c.values[db]
-	export := store.ExportPieceOp(db, key, v.next, a.mover.survey.roundBytes(a.scale.Bytes(moveBytes)))
+	export := store.ExportPieceOp(db, key, v.next, a.mover.capacities.roundBytes(a.scale.Bytes(moveBytes)))
 	read := a.submit(a.layout.Locate(key), export)
 	a.awaitOrGiveUp(read)
 	if read.Err != nil {
@@ -80,7 +80,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 	memory := make([]int, m.span)
 	memory[m.to.Locate(key)] = len(piece.Bytes)
 	gained := gainsOf(a.router.Map().Map, memory)
-	if err := a.mover.survey.checkCopy(a.router.Map().Map, gained, read.Partition, c.bytes()+len(piece.Bytes)); err != nil && !m.reversal {
+	if err := a.mover.capacities.checkCopy(a.router.Map().Map, gained, read.Partition, c.bytes()+len(piece.Bytes)); err != nil && !m.reversal {
 		return err
 	}
 	write := a.submit(m.to.Locate(key), m.force(store.KeepPieceOp(&export, result, a.layout.Number)))
@@ -90,7 +90,7 @@ func (a *Actor) copyPiece(m move, db uint8) error {
 		return err
 	}
 	a.noteProgress()
-	a.mover.survey.add(gained)
+	a.mover.capacities.add(gained)
 	a.mover.pace.earn(len(piece.Bytes))
 	*v = copiedValue{version: piece.Version, next: piece.Next, bytes: v.bytes + len(piece.Bytes), complete: piece.Next == 0}
 	return nil

@@ -37,7 +37,7 @@ func Marks() []actors.Mark {
 		{Name: markBug, Meaning: "a command across partitions panicked, which must never happen"},
 		{Name: markGathered, Meaning: "the coordinator began to wait for the next calls of the clients that a round had answered"},
 		{Name: markMoved, Meaning: "a round moved a range of keys and changed the layout"},
-		{Name: markMovePaused, Meaning: "keys could not move, because a partition had no room or no leader"},
+		{Name: markMovePaused, Meaning: "keys could not move, because a partition had no capacity or no leader"},
 		{Name: markWritersHeld, Meaning: "a move locked all keys that had yet to move, because writers were outrunning the change"},
 		{Name: markCopyRestarted, Meaning: "a long value changed while it was being copied to another partition"},
 		{Name: markCopiedLocked, Meaning: "a long value that kept changing was copied while its key was locked"},

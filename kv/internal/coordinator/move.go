@@ -19,18 +19,18 @@ import (
 
 // A mover is what the coordinator knows about a change of the partition count beyond one round.
 type mover struct {
-	restUntil time.Duration
-	lastRound uint64   // the number of the newest round when the last move ended
-	limit     int      // how many bytes one partition gives to a range; zero until the first range of a change
-	long      longCopy // see longvalue.go
-	survey    survey   // see room.go
-	paused    error    // see [wire.CoordinatorStatus]
+	cooldownUntil time.Duration
+	lastRound     uint64     // the number of the newest round when the last move ended
+	limit         int        // how many bytes one partition gives to a range; zero until the first range of a change
+	long          longCopy   // see longvalue.go
+	capacities    capacities // see capacity.go
+	paused        error      // see [wire.CoordinatorStatus]
 
 	goal ring.Resize // the goal of the last move; paused and pace apply only to this goal
 	pace pace
 }
 
-// nextMove is what the actor sends itself when the mover has rested.
+// nextMove is what the actor sends itself when the mover has ended its cooldown.
 type nextMove struct{}
 
 // errInterrupted ends a move that will probably succeed the next time.
@@ -42,44 +42,44 @@ var errNoLeader = errors.New("no leader that answers")
 func (a *Actor) isMoveDue() bool {
 	m := a.router.Map()
 	wanted := m.Resize.Epoch > a.layout.Epoch || (m.Resize.Epoch == a.layout.Epoch && a.layout.Changing())
-	return wanted && a.ctx.Now() >= a.mover.restUntil && max(m.Resize.Partitions, a.layout.Span()) <= len(m.Owners)
+	return wanted && a.ctx.Now() >= a.mover.cooldownUntil && max(m.Resize.Partitions, a.layout.Span()) <= len(m.Owners)
 }
 
 // runMove is the task that moves the next range, or copies the next piece of a long value.
 func (a *Actor) runMove() {
 	began, othersRan := a.ctx.Now(), a.rounds != a.mover.lastRound
 	if goal := a.router.Map().Resize; goal != a.mover.goal {
-		a.mover.goal, a.mover.paused, a.mover.survey = goal, nil, survey{}
+		a.mover.goal, a.mover.paused, a.mover.capacities = goal, nil, capacities{}
 		a.mover.slowDown()
 	}
 	limit := a.mover.limit
 	err := a.moveNext(a.mover.goal)
-	if errors.As(err, new(noRoom)) {
+	if errors.As(err, new(capacityError)) {
 		err = a.mover.shrinkRound(limit, err)
 	}
 	now := a.ctx.Now()
-	rest := a.mover.pace.restAfter(now-began, othersRan, a.mover.survey.busyPercent(a.scale))
+	cooldown := a.mover.pace.cooldownAfter(now-began, othersRan, a.mover.capacities.busyPercent(a.scale))
 	switch {
 	case err == nil:
 		a.mover.paused = nil
 	case errors.Is(err, errInterrupted):
-		rest = max(rest, tickInterval)
+		cooldown = max(cooldown, tickInterval)
 	default:
 		a.ctx.Mark(markMovePaused)
 		if a.mover.paused == nil {
 			a.ctx.Log().Warn("the change of the partition count or the rules is paused", "reason", err)
 		}
-		a.mover.paused, rest = err, maxRest
+		a.mover.paused, cooldown = err, maxCooldown
 		if errors.Is(err, errNoLeader) {
 			a.mover.limit = 0
 			a.mover.pace.interrupt()
 		}
 	}
-	a.mover.restUntil, a.mover.lastRound = now+rest, a.rounds
-	a.ctx.After(rest, nextMove{})
+	a.mover.cooldownUntil, a.mover.lastRound = now+cooldown, a.rounds
+	a.ctx.After(cooldown, nextMove{})
 }
 
-// shrinkRound is called when a move with the given limit has found no room. The change pauses only if not even the
+// shrinkRound is called when a move with the given limit has exceeded a node's capacity. The change pauses only if not even the
 // smallest round fits.
 func (m *mover) shrinkRound(limit int, cause error) error {
 	m.pace = pace{}
@@ -99,7 +99,7 @@ func (m *mover) slowDown() {
 }
 
 func (a *Actor) moveNext(goal ring.Resize) error {
-	if askedBefore := a.mover.survey.update(a.ctx, a.router.Map().Map); !askedBefore {
+	if askedBefore := a.mover.capacities.update(a.ctx, a.router.Map().Map); !askedBefore {
 		return errInterrupted // the nodes get a moment to answer
 	}
 	m := planMove(a.layout, goal)
@@ -141,7 +141,7 @@ func (a *Actor) abandonedGroups(goal ring.Resize) int {
 func (a *Actor) measure(m *move) (key string, long []byte, err error) {
 	key = m.keys.From
 	if a.mover.limit == 0 {
-		a.mover.limit = max(a.mover.survey.roundBytes(a.scale.Bytes(moveBytes))/m.span, 1)
+		a.mover.limit = max(a.mover.capacities.roundBytes(a.scale.Bytes(moveBytes))/m.span, 1)
 	}
 	requests := make([]*request, m.span)
 	for p := range requests {
@@ -234,7 +234,7 @@ func (r *round) move(m move, goal ring.Resize) error {
 		return err
 	}
 	// The memory limit may be the reason for a reversal, so it does not stop one.
-	if err := r.mover.survey.check(r.router.Map().Map, gained); err != nil && !m.reversal {
+	if err := r.mover.capacities.check(r.router.Map().Map, gained); err != nil && !m.reversal {
 		return err
 	}
 	layout := m.after(r.layout, goal, passed)
@@ -272,7 +272,7 @@ func (r *round) move(m move, goal ring.Resize) error {
 	if err := r.commitLayout(layout, work); err != nil {
 		return err
 	}
-	r.mover.survey.add(gained)
+	r.mover.capacities.add(gained)
 	if m.keys.Until == m.backlog.Until { // the backlog of the next prefix says nothing about writers
 		r.mover.slowDown()
 	}
@@ -295,7 +295,7 @@ func (r *round) distribute(m move) (imports [][]byte, gained gains, err error) {
 		imports[p] = field.MakeLong(exported / m.to.Count)
 	}
 	grown := r.scale.Bytes(moveBytes) << r.mover.pace.growth
-	budget := r.mover.survey.roundBytes(min(grown, maxMoveBytes))
+	budget := r.mover.capacities.roundBytes(min(grown, maxMoveBytes))
 	perKey := r.scale.Bytes(keyBytes) * budget / grown
 	var copied []byte // the key whose long values were copied beforehand
 	for _, s := range r.used {
@@ -406,7 +406,7 @@ func failureOf(partition int, results []store.Result) error {
 		switch code := results[i].Code; code {
 		case store.OK:
 		case store.DiskFull:
-			return noRoom(fmt.Sprintf("the disk of a node that holds partition %d is full", partition))
+			return capacityError(fmt.Sprintf("the disk of a node that holds partition %d is full", partition))
 		case store.Mismatch, store.Absent:
 			return errInterrupted
 		default:

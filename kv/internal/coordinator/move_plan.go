@@ -65,7 +65,7 @@ func (m move) export(keys store.KeyRange, bytes int) store.Op {
 	return keys.Op(store.ExportRange, m.to.Count, bytes).WithPrefixRules(m.to.Rules)
 }
 
-// force lets an operation pass the leader's check of the memory limit: see room.go. A move that spreads keys frees disk
+// force lets an operation pass the leader's check of the memory limit: see capacity.go. A move that spreads keys frees disk
 // space, so it may also use what a full disk keeps for commands that add no data overall.
 func (m move) force(o store.Op) store.Op {
 	o.Forced, o.Grows = true, !m.spreads

@@ -12,10 +12,10 @@ import (
 // From [store.FidelityLevel] on, a move carries the recent removals of its range, so that a WATCH of an absent key stays valid.
 
 // exportRemovals returns the last operation of a move's first steps. A shorter range may have just as many removals, so they
-// are left behind if they could keep the change from finding room.
+// are left behind if they could keep the change from fitting into the nodes.
 func (r *round) exportRemovals(m move) store.Op {
-	bytes := r.mover.survey.diskBytes(maxMoveBytes) / r.layout.Span()
-	if errors.As(r.mover.paused, new(noRoom)) {
+	bytes := r.mover.capacities.diskBytes(maxMoveBytes) / r.layout.Span()
+	if errors.As(r.mover.paused, new(capacityError)) {
 		bytes = 0
 	}
 	return m.keys.Op(store.ExportRemovals, m.to.Count, bytes).WithPrefixRules(m.to.Rules)

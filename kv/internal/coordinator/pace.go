@@ -3,7 +3,7 @@ package coordinator
 import "time"
 
 // A change of the partition count normally leaves most of the time to clients. But clients may add data in front of it
-// faster than it advances, as they do with keys in rising order. The change then rests less and moves more in each round.
+// faster than it advances, as they do with keys in rising order. The change then has shorter cooldowns and moves more in each round.
 // If that is not enough, each round also locks all keys that have yet to move, and their writers get an allowance that
 // grows with the progress of the change.
 
@@ -13,9 +13,9 @@ const (
 	moveBytes, maxMoveBytes = 2 << 20, 32 << 20
 	// keyBytes is the least that a key counts on average, because a round of many small keys is slow.
 	keyBytes = 1536
-	// moveInterval is the time from one move to the next beyond which the mover shortens its rest.
+	// moveInterval is the time from one move to the next beyond which the mover shortens its cooldown.
 	moveInterval = 150 * time.Millisecond
-	maxRest      = time.Second
+	maxCooldown  = time.Second
 
 	// paceWindow is the shortest time over which progress is judged.
 	paceWindow = time.Second
@@ -39,7 +39,7 @@ type allowance struct {
 
 // A pace decides how hard a change works. It makes the backlog fall by at least a quarter of the work that is done.
 type pace struct {
-	hurry  int // the rest is halved this often
+	hurry  int // the cooldown is halved this often
 	growth int // rounds are doubled this often
 	// debt is the work by which the backlog has fallen less than that quarter, and which it has yet to make up.
 	// setbacks counts the windows that have added to the debt.
@@ -156,16 +156,16 @@ func (p *pace) measureRate(gainedKeys int, elapsed time.Duration) {
 	p.rate = rate
 }
 
-// restAfter returns how long the mover rests after a move. Other rounds wait for each move, so they get two thirds of the
+// cooldownAfter returns how long the mover waits after a move. Other rounds wait for each move, so they get two thirds of the
 // time. Other commands only compete with it, so they get half, or less if the change would become too slow or the
 // clients are not busy.
-func (p *pace) restAfter(move time.Duration, othersRan bool, busyPercent int) time.Duration {
+func (p *pace) cooldownAfter(move time.Duration, othersRan bool, busyPercent int) time.Duration {
 	if p.overdrawn > 0 { // the next move precedes all calls
 		return 0
 	}
 	if othersRan {
-		return min(2*move, maxRest) >> p.hurry
+		return min(2*move, maxCooldown) >> p.hurry
 	}
 	forClients := min(moveInterval-move, move) * time.Duration(busyPercent) / 100
-	return min(max(forClients, move/16), maxRest) >> p.hurry
+	return min(max(forClients, move/16), maxCooldown) >> p.hurry
 }

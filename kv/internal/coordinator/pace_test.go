@@ -26,13 +26,13 @@ func (r race) run(t *testing.T, keys int) (passed int, held float64) {
 			return passed + keys, heldRounds / max(rounds, 1)
 		}
 		took := 10*time.Millisecond + time.Duration(n)*r.perKey
-		rest := p.restAfter(took, false, 100)
-		added := int(float64(r.perSecond) * (took + rest).Seconds())
+		cooldown := p.cooldownAfter(took, false, 100)
+		added := int(float64(r.perSecond) * (took + cooldown).Seconds())
 		if p.holdsWriters() {
-			added, heldRounds = min(added, r.perGap+int(float64(r.perSecond)*rest.Seconds())), heldRounds+1
+			added, heldRounds = min(added, r.perGap+int(float64(r.perSecond)*cooldown.Seconds())), heldRounds+1
 		}
 		p.noteMove(n, took)
-		now, keys, passed = now+took+rest, keys-n+added, passed+n
+		now, keys, passed = now+took+cooldown, keys-n+added, passed+n
 	}
 	return passed, 0
 }

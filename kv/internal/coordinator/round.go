@@ -47,7 +47,7 @@ const (
 // bytesPerStep converts the bytes that an attempt sends and receives into work.
 const bytesPerStep = 8
 
-// keptOps is the room for operations that is kept for the next step of a partition.
+// keptOps is the capacity, in operations, that is kept for the next step of a partition.
 const keptOps = 128
 
 // failurePause is how long rounds avoid a partition after its leader has failed to run a step.

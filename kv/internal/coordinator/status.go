@@ -22,7 +22,7 @@ func (a *Actor) status() wire.CoordinatorStatus {
 		if a.mover.paused != nil {
 			s.Paused = a.mover.paused.Error()
 		}
-		if errors.As(a.mover.paused, new(noRoom)) {
+		if errors.As(a.mover.paused, new(capacityError)) {
 			s.LacksRoomFor = a.mover.goal.Epoch
 		}
 	}

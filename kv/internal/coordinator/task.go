@@ -17,7 +17,7 @@ type task struct {
 	until     func() bool // what it waits for, or nil
 	requests  []*request  // the requests that may still be open
 	steps     int         // the work since the task last yielded to other actors
-	rested    bool
+	resumed   bool
 	cancelled bool
 }
 
@@ -90,9 +90,9 @@ func (a *Actor) pace(steps int) {
 	if t.steps += steps; t.steps < a.scale.Count(sliceSteps) {
 		return
 	}
-	t.steps, t.rested, a.round.long = 0, false, true
+	t.steps, t.resumed, a.round.long = 0, false, true
 	a.ctx.After(0, nextTurn{})
-	a.await(func() bool { return t.rested })
+	a.await(func() bool { return t.resumed })
 }
 
 // A request is a call of the coordinator's own.

@@ -7,11 +7,11 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
-// The mover rests so that clients keep their share of the nodes. Clients that hardly use the nodes gain nothing from that, so
+// The mover waits between moves so that clients keep their share of the nodes. Clients that hardly use the nodes gain nothing from that, so
 // the rest depends on the traffic that the nodes' statuses show.
 
 const (
-	// Up to quietCalls per second, a node has time to spare on any machine. At twice that rate, the mover takes its full rest.
+	// Up to quietCalls per second, a node has time to spare on any machine. At twice that rate, the mover takes its full cooldown.
 	quietCalls = 1000
 	// workPerCall is how many operations of a store take as long as a short call does with its messages. Heavy scripts
 	// and commands therefore count as many calls.
@@ -36,7 +36,7 @@ type trafficCounts struct {
 // note takes the counters of a status. A burst counts at once, and fades over the next statuses.
 func (t *traffic) note(status *wire.NodeStatus, now time.Duration) {
 	elapsed := now - t.at
-	if t.at != 0 && elapsed < surveyInterval/2 {
+	if t.at != 0 && elapsed < statusInterval/2 {
 		return
 	}
 	counts := trafficCounts{commands: status.Process.Commands}
@@ -56,8 +56,8 @@ func (t *traffic) note(status *wire.NodeStatus, now time.Duration) {
 // increase is zero for a counter that has started again.
 func increase(before, after uint64) uint64 { return after - min(before, after) }
 
-// busyPercent returns how much of its usual rest the mover needs for the clients of the busiest node.
-func (s *survey) busyPercent(sizes scale.Percent) int {
+// busyPercent returns how much of its usual cooldown the mover needs for the clients of the busiest node.
+func (s *capacities) busyPercent(sizes scale.Percent) int {
 	var rate uint64
 	measured := false
 	for _, n := range s.nodes { // any order: the result is a maximum

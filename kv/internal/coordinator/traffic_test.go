@@ -9,11 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-func TestTheMoverRestsOnlyForBusyClients(t *testing.T) {
+func TestTheMoverCoolsDownOnlyForBusyClients(t *testing.T) {
 	const move = 50 * time.Millisecond
 	for name, test := range map[string]struct {
-		seconds []trafficCounts // the counters in each second
-		rest    time.Duration
+		seconds  []trafficCounts // the counters in each second
+		cooldown time.Duration
 	}{
 		"nothing is measured yet":   {[]trafficCounts{{}}, move},
 		"light load":                {[]trafficCounts{{}, {900, 900, 900}}, move / 16},
@@ -24,14 +24,14 @@ func TestTheMoverRestsOnlyForBusyClients(t *testing.T) {
 		"a short pause in the load": {[]trafficCounts{{}, {led: 5000}, {led: 5000}}, move},
 		"the counters start again":  {[]trafficCounts{{led: 90_000}, {led: 10}}, move / 16},
 	} {
-		s := survey{nodes: map[ring.NodeID]*nodeRoom{1: {}, 2: {}}}
+		s := capacities{nodes: map[ring.NodeID]*nodeCapacity{1: {}, 2: {}}}
 		for i, c := range test.seconds {
 			status := wire.NodeStatus{Recovered: true, Replicas: []message.Status{{Calls: c.led, Work: c.work}}}
 			status.Process.Commands = c.commands
 			s.receive(1, status, time.Duration(i+1)*time.Second)
 		}
-		if rest := new(pace).restAfter(move, false, s.busyPercent(0)); rest != test.rest {
-			t.Errorf("%s: the rest is %v, want %v", name, rest, test.rest)
+		if cooldown := new(pace).cooldownAfter(move, false, s.busyPercent(0)); cooldown != test.cooldown {
+			t.Errorf("%s: the rest is %v, want %v", name, cooldown, test.cooldown)
 		}
 	}
 }

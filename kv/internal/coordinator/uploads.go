@@ -60,13 +60,13 @@ func (us *uploads) keep(c *store.Command, needed int, now time.Duration) []byte 
 	return pieceKept
 }
 
-// admits is like hasRoom, but slow uploads of users give way. A user may declare too little, so what is stored counts too.
+// admits is like hasMemory, but slow uploads of users give way. A user may declare too little, so what is stored counts too.
 func (us *uploads) admits(c *store.Command, needed, limit int, now time.Duration) bool {
 	const maxUserUploads = 256
 	own := us.bySession[sessionOf(c.Session)]
 	fits := func() bool {
 		isCrowded := us.bytes > 2*limit || (own == nil && len(us.bySession) >= maxUserUploads)
-		return (c.Quota == 0 || !isCrowded) && us.hasRoom(c.Session, needed, limit, now)
+		return (c.Quota == 0 || !isCrowded) && us.hasMemory(c.Session, needed, limit, now)
 	}
 	if fits() {
 		return true
@@ -82,10 +82,10 @@ func (us *uploads) admits(c *store.Command, needed, limit int, now time.Duration
 	return fits()
 }
 
-// hasRoom reports whether the upload of a session may begin or continue. Its first piece reserves the memory of the whole
+// hasMemory reports whether the upload of a session may begin or continue. Its first piece reserves the memory of the whole
 // command, so that half-finished uploads cannot block each other. A round holds its command several times, so only a single
 // upload may take more than half of the limit. The client of a silent upload has probably died, so that upload does not count.
-func (us *uploads) hasRoom(s store.Session, needed, limit int, now time.Duration) bool {
+func (us *uploads) hasMemory(s store.Session, needed, limit int, now time.Duration) bool {
 	if us.bySession[sessionOf(s)] != nil {
 		return true
 	}

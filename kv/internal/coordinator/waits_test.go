@@ -21,7 +21,7 @@ func (w *world) roundWaits() waits.Tally {
 			reported[e.From.Node] = status.Coordinator.Waits
 		}
 	})
-	for range 2 { // a status holds the coordinator's answer to the previous survey
+	for range 2 { // a status holds the coordinator's answer to the previous status poll
 		for n := range actors.NodeID(3) {
 			w.Send(actors.Ref{Node: n + 1, Name: wire.Name}, wire.StatusRequest{})
 		}
@@ -34,7 +34,7 @@ func (w *world) roundWaits() waits.Tally {
 }
 
 func TestOnlyUnusualWaitsForARoundCount(t *testing.T) {
-	command := "MSET" + strings.Repeat(" a 1 b 1", 50) // a scaled round has room for one
+	command := "MSET" + strings.Repeat(" a 1 b 1", 50) // a scaled round holds only one
 	for _, c := range []struct {
 		name     string
 		distance time.Duration

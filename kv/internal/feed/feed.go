@@ -66,7 +66,7 @@ type partition struct {
 	published         raft.Stamp // the answer to a [wire.Follow.Probe]
 	messages, changes feed
 	demand            peer.FeedDemand // the demand that was last sent to the peer
-	backlog           int             // as that demand has counted it: see [Actor.publishingRoom]
+	backlog           int             // as that demand has counted it: see [Actor.publishingCredit]
 	held              []heldResult    // in the order of the log
 	reports           []report        // the last report of each follower, while it may concern a held result
 }
@@ -169,7 +169,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 		}
 	}
 	a.dirty = a.dirty[:0]
-	a.makeRoom()
+	a.limitMemory()
 	if a.bytes > 0 || len(a.relays) > 0 {
 		a.tickWithin(ctx, idleTick)
 	}
@@ -531,13 +531,13 @@ func (r *follower) delays(h *heldResult, now time.Duration) bool {
 	return !r.late
 }
 
-// sendDemand tells the peer when a feed has gained its first follower or lost its last one, and when the room for
+// sendDemand tells the peer when a feed has gained its first follower or lost its last one, and when the credit for
 // messages has changed.
 func (a *Actor) sendDemand(ctx actors.Context, p *partition) {
 	d := peer.FeedDemand{Followed: len(p.messages.followers)+len(p.changes.followers) > 0, Changes: len(p.changes.followers) > 0}
-	room := a.publishingRoom(p, ctx.Now())
+	credit := a.publishingCredit(p, ctx.Now())
 	if len(p.messages.followers) > 0 {
-		d.Paced, d.Room = true, room
+		d.Paced, d.Room = true, credit
 	}
 	if d == p.demand {
 		return

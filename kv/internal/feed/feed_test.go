@@ -228,7 +228,7 @@ func TestReceiversAreCountedOnce(t *testing.T) {
 
 func TestOnlyAdvancingFollowersSlowPublishersDown(t *testing.T) {
 	l := newLeader(selecting())
-	expectRoom := func(when string, want bool) {
+	expectCredit := func(when string, want bool) {
 		t.Helper()
 		if !l.demand.Paced || (l.demand.Room > 0) != want {
 			t.Errorf("%s, the demand is %+v", when, l.demand)
@@ -236,11 +236,11 @@ func TestOnlyAdvancingFollowersSlowPublishersDown(t *testing.T) {
 	}
 	long := published(string(make([]byte, 2*testLimit)))
 	l.emit(long)
-	expectRoom("with a backlog", false)
+	expectCredit("with a backlog", false)
 	l.catchUp()
-	expectRoom("after the backlog", true)
+	expectCredit("after the backlog", true)
 	l.emit(long)
 	l.now += maxBatchTime
 	l.deliver(l.follow)
-	expectRoom("when the follower does not advance", true)
+	expectCredit("when the follower does not advance", true)
 }

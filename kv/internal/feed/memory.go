@@ -10,10 +10,10 @@ import (
 // largest entry does not count toward this, because the replica had to hold all its events at once anyway.
 const overdraft = 3
 
-// makeRoom keeps the feeds within their memory limit. It first drops events that no follower needs, and drops needed
+// limitMemory keeps the feeds within their memory limit. It first drops events that no follower needs, and drops needed
 // events only beyond the overdraft. It always shrinks the largest eligible feed, so a busy partition cannot displace
 // the events of a quiet one.
-func (a *Actor) makeRoom() {
+func (a *Actor) limitMemory() {
 	for a.bytes > a.limit {
 		f, bytes := a.largest(func(f *feed) bool { return !f.isAwaited(anyFollower) })
 		if bytes <= a.limit {
@@ -93,18 +93,18 @@ func (f *feed) isAwaited(by func(*follower) bool) bool {
 // that also carries the log.
 const maxBatchTime = 8 * time.Second
 
-// publishingRoom returns the [peer.FeedDemand.Room] of a partition. The backlogs of all partitions may take half of the
+// publishingCredit returns the [peer.FeedDemand.Room] of a partition. The backlogs of all partitions may take half of the
 // overdraft, because delivered events and short commands need memory too.
-func (a *Actor) publishingRoom(p *partition, now time.Duration) int {
+func (a *Actor) publishingCredit(p *partition, now time.Duration) int {
 	step := max(a.limit/8, 1) // so that the demand rarely changes
 	backlog := p.messages.backlog(now) / step * step
 	a.backlog += backlog - p.backlog
 	p.backlog = backlog
-	room := overdraft*a.limit/2 - a.backlog
+	credit := overdraft*a.limit/2 - a.backlog
 	if backlog == 0 { // other partitions must not stop this one
-		return max(room, 1)
+		return max(credit, 1)
 	}
-	return max(room, 0)
+	return max(credit, 0)
 }
 
 // backlog returns the size of the published messages that the slowest follower has yet to acknowledge. A follower that makes

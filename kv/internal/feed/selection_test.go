@@ -65,7 +65,7 @@ func TestFrozenFollowerDoesNotPaceOtherChannels(t *testing.T) {
 	l.emit(published("a"))
 	l.emit(store.Event{Kind: store.Published, Name: "busy", Payload: make([]byte, 2*testLimit)})
 	if l.demand.Room == 0 {
-		t.Error("publishers have no room")
+		t.Error("publishers have no credit")
 	}
 	l.now += 2 * followerTimeout
 	l.deliver(tick{})

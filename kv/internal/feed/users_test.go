@@ -126,7 +126,7 @@ func TestUserCannotKeepDelayingPublishers(t *testing.T) {
 		}
 		l.emit(store.Event{Kind: store.Published, Name: "chat", Payload: make([]byte, 2*testLimit)})
 		if l.demand.Room == 0 {
-			t.Error("publishers have no room")
+			t.Error("publishers have no credit")
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 		return granted
 	case p.mustHold(int64(q.Bytes)):
 		return waitOrPostpone
-	case q.For == peer.NoGrowth && int64(q.Bytes) > l.journalRoom() && led > l.shortBytes():
+	case q.For == peer.NoGrowth && int64(q.Bytes) > l.journalSpace() && led > l.shortBytes():
 		return waitOrPostpone // a compaction will help once the pending entries are applied
 	}
 
@@ -136,26 +136,26 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	journalCanTake := bytes <= l.Available()-min(l.base(), l.Available())/2
 	var fits bool
 	switch {
-	case cost <= min(l.credit(), l.room()+l.slack()):
+	case cost <= min(l.credit(), l.usable()+l.slack()):
 		fits = true
 	case q.For == peer.Essential:
 		fits = journalCanTake
 	case q.For == peer.Backlog:
-		breaksInvariant := l.canCompact() && int64(q.Bytes) > max(l.journalRoom(), l.shortBytes())
+		breaksInvariant := l.canCompact() && int64(q.Bytes) > max(l.journalSpace(), l.shortBytes())
 		fits = journalCanTake && !breaksInvariant && bytes <= l.Available()-l.forDeletions()/2
 	case q.For == peer.NoGrowth, q.For == peer.Deletion: // where compaction cannot help, only deletions can
 		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.forDeletions()
-		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalRoom(), l.shortBytes())
+		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalSpace(), l.shortBytes())
 	case curable && p.reclaiming():
 		return waitOrPostpone
 	case q.For == peer.Upload:
-		fits = 2*bytes <= l.allowance() && cost <= l.room()+l.slack()
+		fits = 2*bytes <= l.allowance() && cost <= l.usable()+l.slack()
 	case q.For == peer.AcceptedGrowth:
-		fits = cost <= l.room()+l.slack()
+		fits = cost <= l.usable()+l.slack()
 	case curable && !late: // a pass is about to reclaim space
 		return waiting
 	default: // the last new write may reach into the slack, and so makes the node full
-		fits = 2*l.pending <= l.credit() && cost <= l.room()+l.slack()
+		fits = 2*l.pending <= l.credit() && cost <= l.usable()+l.slack()
 	}
 	switch {
 	case fits:
@@ -166,7 +166,7 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 	return denied
 }
 
-// costOfGrowth returns how much room is gone if a request adds as much data as it is long, together with everything
+// costOfGrowth returns how much usable space is gone if a request adds as much data as it is long, together with everything
 // that is under way.
 func (p *Planner) costOfGrowth(q *request) int64 {
 	after, u := p.ledger, *p.replica(q.Group)
@@ -179,7 +179,7 @@ func (p *Planner) costOfGrowth(q *request) int64 {
 // snapshot could never recover.
 func (p *Planner) mustHold(bytes int64) bool {
 	l := &p.ledger
-	if l.Capacity == 0 || bytes <= l.journalRoom() {
+	if l.Capacity == 0 || bytes <= l.journalSpace() {
 		return false
 	}
 	var replaceable int64

@@ -16,7 +16,7 @@ import (
 type Capacity struct {
 	// State is DiskOK unless the disk is full.
 	State wire.DiskState
-	// Credit is the room for writes, or on a full disk the allowance for small additions. It is rounded down, so that it
+	// Credit is the usable space for writes, or on a full disk the allowance for small additions. It is rounded down, so that it
 	// rarely changes.
 	Credit uint64
 	// Slack is the size of the slack, or zero if the node runs a release that does not report it.
@@ -144,7 +144,7 @@ func (c *cluster) window(self actors.NodeID) int64 {
 // shareSpace sets the limits of the replicas. The shares are powers of two, so that they rarely change.
 func (p *Planner) shareSpace() {
 	l, partitions := &p.ledger, int64(p.config.Partitions)
-	limits := peer.DiskLimits{Full: p.plan.Limits.Full, LeftBehind: p.cluster.leftBehind, Hold: l.Capacity > 0 && l.journalRoom() < 0}
+	limits := peer.DiskLimits{Full: p.plan.Limits.Full, LeftBehind: p.cluster.leftBehind, Hold: l.Capacity > 0 && l.journalSpace() < 0}
 	window := p.cluster.window(p.config.Self)
 	if p.isFull() {
 		window = max(min(l.slack(), l.Available())/32, 1)
@@ -173,7 +173,7 @@ func (p *Planner) shareSpace() {
 }
 
 // roundCredit rounds down by less than a fifth. Leaders refuse what exceeds a follower's credit, so a power of two would
-// refuse writes that take only half of the room.
+// refuse writes that take only half of the usable space.
 func roundCredit(credit int64) int64 { return credit - credit%max(roundDown(credit)/4, 1) }
 
 // exceedsFollower reports whether a command, plus the earlier bytes that a follower's report may lack, is too long for that

@@ -14,7 +14,7 @@ type idleness struct {
 	peakBytes  int64 // the greatest size of logs and states together
 	churnBytes int64 // the sum of tickBytes
 
-	peakDataBytes int64 // the greatest size of the states since the node was last idle for restedAfter ticks
+	peakDataBytes int64 // the greatest size of the states since the node was last idle for longIdleTicks ticks
 }
 
 const (
@@ -22,9 +22,9 @@ const (
 	// could free.
 	idleAfter = 8
 	idlePart  = 256
-	// restedAfter is how many quiet ticks must pass before a node frees what its next writes would need again: the
+	// longIdleTicks is how many quiet ticks must pass before a node frees what its next writes would need again: the
 	// memory of logs and garbage. A load that comes in bursts would otherwise pay for that after each pause.
-	restedAfter = 80
+	longIdleTicks = 80
 	// maxIdleTickBytes limits the changes in a quiet tick, unless data was deleted. Otherwise a large node would count a
 	// steady load as idle, and its passes would multiply the cost of each write.
 	maxIdleTickBytes = 256 << 10
@@ -55,8 +55,8 @@ func (p *Planner) reclaimIfIdle() {
 	if l.Capacity > 0 {
 		least = min(least, l.Capacity/16)
 	}
-	rested := idle.ticks >= restedAfter
-	if rested {
+	isLongIdle := idle.ticks >= longIdleTicks
+	if isLongIdle {
 		idle.peakDataBytes = l.data
 	} else { // a log that a snapshot has shortened grows again with the next writes
 		unused = min(idle.peakBytes-held, idle.peakDataBytes-l.data)
@@ -65,10 +65,10 @@ func (p *Planner) reclaimIfIdle() {
 		idle.peakBytes, idle.churnBytes, p.plan.Shrunk = held, 0, true
 	}
 	// New data takes space twice while it moves from the journal to snapshots.
-	roomy := rested && p.plan.Status.State == wire.DiskOK
+	ample := isLongIdle && p.plan.Status.State == wire.DiskOK
 	enough := max(least, l.data/4)
-	worthwhile := obsolete >= enough || (roomy && l.log >= enough)
+	worthwhile := obsolete >= enough || (ample && l.log >= enough)
 	if worthwhile && p.mayBeginPass() {
-		p.beginPass(Idle, func(u peer.DiskUse) bool { return u.Log-u.Growth > u.Next/8 || (roomy && u.Log > u.Next/8) })
+		p.beginPass(Idle, func(u peer.DiskUse) bool { return u.Log-u.Growth > u.Next/8 || (ample && u.Log > u.Next/8) })
 	}
 }

@@ -16,13 +16,13 @@ import (
 //
 // The ledger divides the available space like this:
 //
-//	room     new data may take it
+//	usable   new data may take it
 //	slack    for writes that are under way when the node becomes full, and for commands that add no data
 //	debt     for moving the data that is only in the journal into snapshots
 //	largest  for writing the largest snapshot beside its predecessor
 //	base     for deletions, votes and restarts when another program has filled the volume
 //
-// The room is negative once some of the slack is used.
+// The usable space is negative once some of the slack is used.
 type ledger struct {
 	actors.Space
 
@@ -52,7 +52,7 @@ const (
 // maxSnapshotReserve limits what the reserve file holds for the largest snapshot, beside the base.
 const maxSnapshotReserve = 256 << 20
 
-// lowBytes is the least room that gives no warning, unless that is more than a fifth of the volume.
+// lowBytes is the least usable space that gives no warning, unless that is more than a fifth of the volume.
 const lowBytes = 1 << 30
 
 func newLedger(volume actors.Space, j journal.Size, t snapshot.Transfers, replicas []peer.DiskUse, pieceBytes int) ledger {
@@ -97,7 +97,7 @@ func (l *ledger) forLogs() int64 {
 // This space must also hold the snapshot that is left after the deletions, or they would free nothing.
 func (l *ledger) forDeletions() int64 { return max(l.base(), min(l.largest, maxSnapshotReserve)) / 2 }
 
-// shortBytes returns the length of the longest command that is granted although the journal has no room. Logs whose total
+// shortBytes returns the length of the longest command that is granted although the journal has no space. Logs whose total
 // length is below it are not worth a compaction.
 func (l *ledger) shortBytes() int64 { return l.base() / 8 }
 
@@ -139,23 +139,23 @@ func (l *ledger) reconcile(known int64) int64 {
 	return known
 }
 
-// room returns the space that is not needed for anything else.
-func (l *ledger) room() int64 { return l.available() - l.base() - l.slack() - l.largest - l.debt }
+// usable returns the space that is not needed for anything else.
+func (l *ledger) usable() int64 { return l.available() - l.base() - l.slack() - l.largest - l.debt }
 
-// reclaimable returns how much the room grows when all replicas take snapshots and the journal is compacted.
+// reclaimable returns how much the usable space grows when all replicas take snapshots and the journal is compacted.
 func (l *ledger) reclaimable() int64 { return l.journal + l.deleted }
 
-// settledRoom returns the room once all reclaimable space is free.
-func (l *ledger) settledRoom() int64 { return l.room() + l.reclaimable() }
+// usableAfterReclaim returns the usable space once all reclaimable space is free.
+func (l *ledger) usableAfterReclaim() int64 { return l.usable() + l.reclaimable() }
 
-// credit returns the room that writes may use. It includes some that is yet to be reclaimed, so that deletions count at
+// credit returns the usable space that writes may use. It includes some that is yet to be reclaimed, so that deletions count at
 // once.
-func (l *ledger) credit() int64 { return l.room() + min(l.reclaimable(), l.slack()/2) }
+func (l *ledger) credit() int64 { return l.usable() + min(l.reclaimable(), l.slack()/2) }
 
 // curable reports whether reclaiming would raise the credit, which already includes up to half a slack of reclaimable space.
 func (l *ledger) curable() bool { return l.reclaimable() > l.slack()/2 }
 
-// pendingCost returns how much room is gone if everything that is pending adds as much data as it may. Data counts
+// pendingCost returns how much usable space is gone if everything that is pending adds as much data as it may. Data counts
 // for the journal and for a snapshot, and once more if its replica is or becomes the largest.
 func (l *ledger) pendingCost() int64 { return 2*l.pending + l.unclaimed + l.largestAhead - l.largest }
 
@@ -166,10 +166,10 @@ func (l *ledger) admit(u *peer.DiskUse, bytes int) {
 	l.largestAhead = max(l.largestAhead, int64(u.Next+u.Pending+u.Unclaimed))
 }
 
-// journalRoom returns how far commands that add no data may grow the journal. They may use the slack and a quarter of
+// journalSpace returns how far commands that add no data may grow the journal. They may use the slack and a quarter of
 // the base. The next quarter absorbs the errors of estimates.
-func (l *ledger) journalRoom() int64 {
-	return l.room() - l.pendingCost() - l.overlap() + l.slack() + l.base()/4
+func (l *ledger) journalSpace() int64 {
+	return l.usable() - l.pendingCost() - l.overlap() + l.slack() + l.base()/4
 }
 
 // canCompact reports whether the invariant of the package holds.
@@ -183,7 +183,7 @@ func (l *ledger) losesSpace(u *peer.DiskUse) bool {
 
 // allowance returns the part of the slack that data may still take on a full node. Commands that drain a queue or a stream
 // may need a little. The rest of the slack is left to the journal.
-func (l *ledger) allowance() int64 { return max(min(l.settledRoom(), 0)+l.slack()*3/4, 0) }
+func (l *ledger) allowance() int64 { return max(min(l.usableAfterReclaim(), 0)+l.slack()*3/4, 0) }
 
 // overlap returns how much more the temporary files take than the space that is kept for them.
 func (l *ledger) overlap() int64 {
@@ -200,7 +200,7 @@ func (l *ledger) state(before wire.DiskState, mayReclaim bool) wire.DiskState {
 		low += low / 16
 	}
 	compacts := mayReclaim && l.canCompact()
-	regainsBase, regainsRoom := compacts && l.settledRoom() > -l.slack(), compacts && l.settledRoom() > l.slack()
+	regainsBase, regainsSpace := compacts && l.usableAfterReclaim() > -l.slack(), compacts && l.usableAfterReclaim() > l.slack()
 	switch {
 	case l.Blocked:
 		return wire.DiskBlocked
@@ -208,11 +208,11 @@ func (l *ledger) state(before wire.DiskState, mayReclaim bool) wire.DiskState {
 		return wire.DiskOK
 	case !regainsBase && l.available() < l.base()*3/4+min(l.largest, maxSnapshotReserve):
 		return wire.DiskExhausted
-	case !regainsRoom && l.credit() < 0:
+	case !regainsSpace && l.credit() < 0:
 		return wire.DiskFull
 	case before >= wire.DiskFull && l.credit() < l.slack()/8:
 		return wire.DiskFull
-	case l.settledRoom() < low:
+	case l.usableAfterReclaim() < low:
 		return wire.DiskLow
 	}
 	return wire.DiskOK

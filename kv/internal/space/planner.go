@@ -182,7 +182,7 @@ func (p *Planner) ReportReplica(now time.Duration, volume actors.Space, u peer.D
 // indexEntryBytes is what the index of a file adds to each piece.
 const indexEntryBytes = 8
 
-// fileBytes returns the disk space of a snapshot of the given length. Without the index, the room would shrink while a
+// fileBytes returns the disk space of a snapshot of the given length. Without the index, the usable space would shrink while a
 // snapshot is written.
 func (p *Planner) fileBytes(bytes int) int { return bytes + bytes/p.config.PieceBytes*indexEntryBytes }
 
@@ -251,17 +251,17 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 
 	status := wire.DiskStatus{Capacity: uint64(l.Capacity), Free: uint64(l.Free)}
 	status.State = l.state(old.Status.State, p.reclaiming() || p.mayBeginPass())
-	if p.savesRoomForKeys(old.Status.State) {
+	if p.savesSpaceForKeys(old.Status.State) {
 		status.State = max(status.State, wire.DiskFull)
 	}
 	if p.starved() {
 		status.State = max(status.State, wire.DiskStarved)
 	}
 	if l.Capacity > 0 && status.State < wire.DiskFull {
-		status.Room = uint64(l.settledRoom())
+		status.Room = uint64(l.usableAfterReclaim())
 	}
 	if l.Capacity > 0 {
-		status.Data, status.Spare = uint64(l.data), uint64(max(l.settledRoom()+l.slack(), 1))
+		status.Data, status.Spare = uint64(l.data), uint64(max(l.usableAfterReclaim()+l.slack(), 1))
 	}
 	p.plan.Status = status
 }
@@ -269,12 +269,12 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 // SetSpreading reports whether keys are moving to more partitions.
 func (p *Planner) SetSpreading(spreading bool) { p.spreading = spreading }
 
-// savesRoomForKeys reports whether a full node stays full for the sake of keys that move to more partitions. Each
-// compaction rewrites the largest snapshot, and lets only as many keys move as there is room. If clients took that room,
+// savesSpaceForKeys reports whether a full node stays full for the sake of keys that move to more partitions. Each
+// compaction rewrites the largest snapshot, and lets only as many keys move as fit. If clients took that space,
 // a large partition would be rewritten hundreds of times.
-func (p *Planner) savesRoomForKeys(before wire.DiskState) bool {
+func (p *Planner) savesSpaceForKeys(before wire.DiskState) bool {
 	l := &p.ledger
-	return p.spreading && l.Capacity > 0 && before >= wire.DiskFull && l.settledRoom() < l.largest/4
+	return p.spreading && l.Capacity > 0 && before >= wire.DiskFull && l.usableAfterReclaim() < l.largest/4
 }
 
 func (p *Planner) decide() {

@@ -43,9 +43,9 @@ func fetched(bytes int) (t snapshot.Transfers) {
 	return t
 }
 
-func TestWritingASnapshotTakesNoRoom(t *testing.T) {
+func TestWritingASnapshotTakesNoUsableSpace(t *testing.T) {
 	const pieceBytes, pieces = 20, 1000
-	room := func(captured, transferred int) uint64 {
+	usable := func(captured, transferred int) uint64 {
 		volume := actors.Space{Capacity: mb, Free: int64(mb/2 - (captured+transferred)*(pieceBytes+indexEntryBytes))}
 		p := New(Config{Self: 1, Partitions: 1, PieceBytes: pieceBytes})
 		p.AddReplica(1)
@@ -53,9 +53,9 @@ func TestWritingASnapshotTakesNoRoom(t *testing.T) {
 		p.ReportTransfers(fetched(transferred * pieceBytes))
 		return p.Plan(0, volume).Status.Room
 	}
-	before, capturing, fetching := room(0, 0), room(pieces, 0), room(0, pieces)
+	before, capturing, fetching := usable(0, 0), usable(pieces, 0), usable(0, pieces)
 	if before == 0 || capturing != before || fetching != before {
-		t.Errorf("the room is %d bytes at rest, %d during a capture and %d during a fetch", before, capturing, fetching)
+		t.Errorf("the usable space is %d bytes while idle, %d during a capture and %d during a fetch", before, capturing, fetching)
 	}
 }
 
@@ -66,8 +66,8 @@ func TestStates(t *testing.T) {
 		situation
 		want wire.DiskState
 	}{
-		{"much room", situation{available: 1100 * mb, replica: data}, wire.DiskOK},
-		{"little room", situation{available: 700 * mb, replica: data}, wire.DiskLow},
+		{"much space", situation{available: 1100 * mb, replica: data}, wire.DiskOK},
+		{"little space", situation{available: 700 * mb, replica: data}, wire.DiskLow},
 		{"the slack is in use", situation{available: 600 * mb, replica: data}, wire.DiskFull},
 		{"the base is in use until a compaction", situation{available: 210 * mb, replica: peer.DiskUse{Next: 200 * mb}, journal: 50 * mb}, wire.DiskFull},
 		{"the base is in use", situation{available: 505 * mb / 2, replica: data}, wire.DiskExhausted},
@@ -112,7 +112,7 @@ func ask(p *Planner, purpose peer.Purpose, bytes int) {
 
 func TestAnswers(t *testing.T) {
 	data := peer.DiskUse{Next: 500 * mb}
-	roomy := situation{available: 1100 * mb, replica: data}
+	ample := situation{available: 1100 * mb, replica: data}
 	full := situation{available: 600 * mb, replica: data}
 	compacting := situation{available: 512 * mb, replica: peer.DiskUse{Next: 500 * mb, Log: 90 * mb}, journal: 90 * mb}
 	barelyCompacting := situation{available: 504 * mb, replica: compacting.replica, journal: 90 * mb}
@@ -140,8 +140,8 @@ func TestAnswers(t *testing.T) {
 		bytes   int
 		want    peer.SpaceAnswer
 	}{
-		{"a write that fits", roomy, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{Granted: true}},
-		{"a write whose snapshot would not fit", roomy, peer.NewGrowth, 250 * mb, peer.SpaceAnswer{}},
+		{"a write that fits", ample, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a write whose snapshot would not fit", ample, peer.NewGrowth, 250 * mb, peer.SpaceAnswer{}},
 		{"a write for which a follower's slack would count twice", nearlySpentFollower, peer.NewGrowth, mb / 3, peer.SpaceAnswer{Busy: true}},
 		{"a write whose space the ceilings of pending entries may take", underCeilings, peer.NewGrowth, 100 * mb, peer.SpaceAnswer{}},
 		{"a write that reaches into the slack", nearlyFull, peer.NewGrowth, 55 * mb, peer.SpaceAnswer{Granted: true}},
@@ -165,7 +165,7 @@ func TestAnswers(t *testing.T) {
 		{"a pop that would use the space of a shrunken snapshot", situation{available: 100 * mb, replica: data}, peer.NoGrowth, 100, peer.SpaceAnswer{}},
 		{"a backlog that would take the space of a snapshot", full, peer.Backlog, 200 * mb, peer.SpaceAnswer{}},
 		{"entries for a node that is left behind", full, peer.Dispensable, 1, peer.SpaceAnswer{}},
-		{"such entries after space has returned", roomy, peer.Dispensable, mb, peer.SpaceAnswer{Granted: true}},
+		{"such entries after space has returned", ample, peer.Dispensable, mb, peer.SpaceAnswer{Granted: true}},
 		{"a backlog that fits", crowded, peer.Backlog, mb, peer.SpaceAnswer{Granted: true}},
 		{"a backlog that would use the last quarter of the base", situation{available: 4 * mb, replica: data}, peer.Backlog, 100, peer.SpaceAnswer{}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
@@ -248,14 +248,14 @@ func TestCapacityExcludesTemporaryFiles(t *testing.T) {
 	}
 }
 
-func TestReserveShrinksOnlyOnARunningNodeWithRoom(t *testing.T) {
+func TestReserveShrinksOnlyOnARunningNodeWithSpace(t *testing.T) {
 	for _, c := range []struct {
 		name      string
 		free      int64
 		recovered bool
 		shrinks   bool
 	}{
-		{"there is room", 500 * mb, true, true},
+		{"there is space", 500 * mb, true, true},
 		{"the node is starting", 500 * mb, false, false},
 		{"the node is full", 0, true, false},
 	} {
@@ -313,7 +313,7 @@ func TestRemovedSnapshotDoesNotCountTwice(t *testing.T) {
 	}
 }
 
-func TestAppliedWriteHidesNoRoomDuringASnapshot(t *testing.T) {
+func TestAppliedWriteHidesNoSpaceDuringASnapshot(t *testing.T) {
 	const entry, written = 50 * mb, 200 * mb
 	for _, c := range []struct {
 		name            string
@@ -337,7 +337,7 @@ func TestAppliedWriteHidesNoRoomDuringASnapshot(t *testing.T) {
 		p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Next: 500 * mb, Log: entry, Busy: true, Extra: written + mb})
 		p.ReportJournal(0, journal.Size{Bytes: entry})
 		if got := p.Plan(0, s.volume()).Status.Room; got != want {
-			t.Errorf("%s: the room is %d bytes during the snapshot, want %d", c.name, got, want)
+			t.Errorf("%s: the usable space is %d bytes during the snapshot, want %d", c.name, got, want)
 		}
 	}
 }
@@ -366,8 +366,8 @@ func TestRemovedGenerationIsNotTakenForFreedSpace(t *testing.T) {
 
 	p.ReportReplica(0, s.volume(), peer.DiskUse{Group: 1, Next: 500 * mb, Busy: true, Extra: 100 * mb})
 	p.ReportJournal(0, journal.Size{Bytes: 10 * mb})
-	if room := p.Plan(0, s.volume()).Status.Room; room > 300*mb {
-		t.Errorf("the room is %d bytes, so it includes a snapshot that is not on the disk", room)
+	if usable := p.Plan(0, s.volume()).Status.Room; usable > 300*mb {
+		t.Errorf("the usable space is %d bytes, so it includes a snapshot that is not on the disk", usable)
 	}
 }
 

@@ -69,11 +69,11 @@ func (p *Planner) reclaiming() bool {
 	return (pass != nil && !pass.hopeless) || p.ledger.capturing+p.ledger.copied > 0
 }
 
-// AdmitSnapshot reports whether a replica may begin a snapshot that the planner has not asked for. Without room, the volume
+// AdmitSnapshot reports whether a replica may begin a snapshot that the planner has not asked for. Without enough space, the volume
 // holds only one new snapshot at a time. Two would take each other's space, and both would fail again and again.
 func (p *Planner) AdmitSnapshot(now time.Duration, g raft.GroupID) bool {
 	r, u := &p.reclaimer, p.replica(g)
-	if u == nil || p.ledger.Capacity == 0 || int64(u.Next) <= p.ledger.room() {
+	if u == nil || p.ledger.Capacity == 0 || int64(u.Next) <= p.ledger.usable() {
 		return true
 	}
 	isBusy := func(other peer.DiskUse) bool { return other.Busy }
@@ -90,7 +90,7 @@ func (p *Planner) mayBeginPass() bool {
 	return p.recovered && r.pass == nil && (p.now >= r.pausedUntil || (l.Capacity > 0 && changed))
 }
 
-// reclaimIfShort begins a pass when that would double the room, so passes become more frequent as the volume fills. It
+// reclaimIfShort begins a pass when that would double the usable space, so passes become more frequent as the volume fills. It
 // also begins a pass when writes wait for it, and when a starved node could give the space of its debt to a fetch.
 func (p *Planner) reclaimIfShort() {
 	l := &p.ledger
@@ -98,7 +98,7 @@ func (p *Planner) reclaimIfShort() {
 		return
 	}
 	requested, gain := p.requested(), l.reclaimable()
-	worthwhile := gain >= max(l.room()-3*(l.pending+requested+p.excess), min(l.slack()/4, l.available()/8), 1)
+	worthwhile := gain >= max(l.usable()-3*(l.pending+requested+p.excess), min(l.slack()/4, l.available()/8), 1)
 	p.excess = 0
 	needed := p.mustHold(requested) || (p.starved() && l.debt > l.shortBytes())
 	if !worthwhile && !needed {

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/data/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/internal/scripting/functions"
-	"github.com/understudy-kv/understudy/kv/internal/scripting/libraryroom"
+	"github.com/understudy-kv/understudy/kv/internal/scripting/librarymemory"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -81,7 +81,7 @@ func (r *request) changeLibraries(change functions.Change) {
 	isClusterPort := r.conn.port == redisPort || r.conn.port == replicaPort
 	change.Repeatable = isClusterPort && listsSeveralMasters(m)
 	if change.Grows() && config.Directory != nil {
-		change.Room = libraryroom.Survey(context.Background(), m.Map, config.Directory)
+		change.MemoryLimit = librarymemory.Limit(context.Background(), m.Map, config.Directory)
 	}
 	r.slow, r.call.Partition = true, router.Everywhere
 	r.op[0] = store.ChangeLibrariesOp(change)

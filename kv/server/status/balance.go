@@ -44,7 +44,9 @@ func newBalanceChange(c balance.Change) BalanceChange {
 
 func (v View) answerOf(id ring.NodeID) wire.NodeStatus { return v.Answers[id] }
 
-func (v View) clusterToBalance() balance.Cluster { return balance.Survey(v.Map, v.Goal, v.answerOf) }
+func (v View) clusterToBalance() balance.Cluster {
+	return balance.NewCluster(v.Map, v.Goal, v.answerOf)
+}
 
 // PlanBalance runs the planner on the nodes' reports.
 func (v View) PlanBalance() Balance {

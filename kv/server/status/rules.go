@@ -116,7 +116,7 @@ func (v View) PrefixRules() PrefixRules {
 	return list
 }
 
-func (v View) describeRule(s rules.Survey, rule ring.Rule, shortages []rules.Shortage) Rule {
+func (v View) describeRule(s rules.Inputs, rule ring.Rule, shortages []rules.Shortage) Rule {
 	r := Rule{Prefix: newPrefix(rule.Prefix, s.Calls(rule.Prefix)), Automatic: rule.Automatic, State: RuleWaiting}
 	if size, measured := s.Sizes[rule.Prefix]; measured {
 		r.Size = &RuleSize{size.Keys, size.Bytes}

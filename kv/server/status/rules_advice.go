@@ -19,7 +19,7 @@ const adviceCalls = 10 * rules.MinCalls
 
 // coordinatorAdvice returns what would relieve the coordinator. It names no prefix, because the status page shows it. Rules do
 // nothing for keys with hash tags, or for commands and pipelines on unrelated keys.
-func coordinatorAdvice(s rules.Survey, encodedReport string) string {
+func coordinatorAdvice(s rules.Inputs, encodedReport string) string {
 	report := related.DecodeReport(encodedReport)
 	var suggested []string
 	if !s.Map.AutoRules { // otherwise the cluster adds each useful rule itself, and has rejected the others
@@ -40,8 +40,8 @@ func coordinatorAdvice(s rules.Survey, encodedReport string) string {
 	return "their keys share no prefix, so group them with 'understudy rules add --together' or one hash tag"
 }
 
-func (v View) ruleStatistics() rules.Survey {
-	return rules.NewSurvey(v.Map, v.Goal, func(id ring.NodeID) wire.NodeStatus { return v.Answers[id] })
+func (v View) ruleStatistics() rules.Inputs {
+	return rules.NewInputs(v.Map, v.Goal, func(id ring.NodeID) wire.NodeStatus { return v.Answers[id] })
 }
 
 // A measurer is a [Nodes] that can ask for the sizes of prefixes.

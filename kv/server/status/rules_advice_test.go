@@ -27,7 +27,7 @@ func TestOnlyUsefulRulesAreAdvised(t *testing.T) {
 		{"q:", 180, 9000, "--together"},
 	} {
 		report := related.Report{Rates: []related.Rate{{Prefix: c.prefix, Last: c.calls, Before: c.calls}}, Unprefixed: c.unprefixed}
-		s := rules.Survey{Map: m, Rates: report.Rates, Sizes: sizes}
+		s := rules.Inputs{Map: m, Rates: report.Rates, Sizes: sizes}
 		if got := coordinatorAdvice(s, report.Encode()); !strings.Contains(got, c.want) {
 			t.Errorf("%+v: got %q", c, got)
 		}

@@ -18,15 +18,15 @@ const (
 	clockSlack = 2 * time.Duration(raft.TermStampGap)
 	// reportLifetime is how long a reported stamp counts. Stamps that are ahead slow down until the time has caught up.
 	reportLifetime = time.Minute
-	// Two surveys are at least surveyInterval apart, and further by groupInterval for each partition.
-	surveyInterval, groupInterval = 50 * time.Millisecond, time.Millisecond
+	// Two time polls are at least pollInterval apart, and further by groupInterval for each partition.
+	pollInterval, groupInterval = 50 * time.Millisecond, time.Millisecond
 )
 
 // A clock holds the differences between stamps and [Config.Now]. No slack is added to a reported stamp, because the user may have
 // caused that stamp, and could then advance the clock step by step.
 type clock struct {
 	wallOffset, reportedOffset time.Duration
-	reportEnds, nextSurvey     time.Duration
+	reportEnds, nextPoll       time.Duration
 }
 
 // SetTime reports the wall-clock time on which the majority of a group agrees.
@@ -47,7 +47,7 @@ func (g *Gate) learn(stamp raft.Stamp) {
 	}
 }
 
-// isPlausible reports whether a user may name a stamp. If not, it may start a survey.
+// isPlausible reports whether a user may name a stamp. If not, it may start a time poll.
 func (g *Gate) isPlausible(stamp raft.Stamp) bool {
 	if stamp == 0 {
 		return true
@@ -60,14 +60,14 @@ func (g *Gate) isPlausible(stamp raft.Stamp) bool {
 		offset = max(offset, c.reportedOffset)
 	}
 	isPlausible := stamp <= raft.Stamp(max(now+offset, 0))
-	needsSurvey := !isPlausible && now >= c.nextSurvey
-	if needsSurvey {
-		c.nextSurvey = now + surveyInterval + time.Duration(len(view.Owners))*groupInterval
+	needsPoll := !isPlausible && now >= c.nextPoll
+	if needsPoll {
+		c.nextPoll = now + pollInterval + time.Duration(len(view.Owners))*groupInterval
 	}
 	g.mu.Unlock()
-	if needsSurvey {
+	if needsPoll {
 		self := actors.Ref{Node: g.config.Self, Name: Name}
-		g.config.Deliver(self, self, survey{})
+		g.config.Deliver(self, self, pollTime{})
 	}
 	return isPlausible
 }
@@ -75,13 +75,13 @@ func (g *Gate) isPlausible(stamp raft.Stamp) bool {
 // Name is the name under which a node runs its gate as an actor.
 const Name = "gate"
 
-// survey makes the gate ask all nodes for their time, and all replicas for their newest stamp.
-type survey struct{}
+// pollTime makes the gate ask all nodes for their time, and all replicas for their newest stamp.
+type pollTime struct{}
 
-// Receive implements [actors.Actor], for surveys and held writes.
+// Receive implements [actors.Actor], for time polls and held writes.
 func (g *Gate) Receive(ctx actors.Context, _ actors.Ref, m actors.Message) {
 	switch m := m.(type) {
-	case survey:
+	case pollTime:
 		g.mu.Lock()
 		view := g.view
 		g.mu.Unlock()

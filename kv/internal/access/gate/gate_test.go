@@ -36,7 +36,7 @@ type bench struct {
 	now              time.Duration
 	passed, answered actors.Message
 	denials          []Denial
-	surveys          int
+	polls            int
 }
 
 func newBench(t testing.TB, rules string) *bench {
@@ -48,8 +48,8 @@ func newBench(t testing.TB, rules string) *bench {
 		OnDenial: func(d Denial) { b.denials = append(b.denials, d) },
 		Password: func(password []byte) bool { return string(password) == "from the file" },
 		Deliver: func(_, _ actors.Ref, m actors.Message) {
-			if _, isSurvey := m.(survey); isSurvey {
-				b.surveys++
+			if _, isPoll := m.(pollTime); isPoll {
+				b.polls++
 			} else {
 				b.passed = m
 			}
@@ -242,8 +242,8 @@ func TestUserCannotAdvanceTheClock(t *testing.T) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			b, ahead := newBench(t, shopRules), startTime+raft.Stamp(time.Hour)
 			passes := func(s raft.Stamp) bool { return b.send(wire.CoordinatorName, with(s)) }
-			if !passes(startTime+raft.TermStampGap) || passes(ahead) || passes(raft.MaxStamp) || b.surveys != 1 {
-				t.Errorf("only stamps near the time may pass, with one survey instead of %d", b.surveys)
+			if !passes(startTime+raft.TermStampGap) || passes(ahead) || passes(raft.MaxStamp) || b.polls != 1 {
+				t.Errorf("only stamps near the time may pass, with one poll instead of %d", b.polls)
 			}
 			b.learn(ahead)
 			if !passes(ahead) || passes(ahead+1) {

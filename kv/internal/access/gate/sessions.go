@@ -23,8 +23,8 @@ func (c *Conn) sessionID(chosen uint64) uint64 {
 }
 
 func (c *Conn) hash(n uint64) uint64 {
-	var room [64]byte
-	sum := sha256.Sum256(append(binary.LittleEndian.AppendUint64(room[:0], n), c.name...))
+	var scratch [64]byte
+	sum := sha256.Sum256(append(binary.LittleEndian.AppendUint64(scratch[:0], n), c.name...))
 	return binary.LittleEndian.Uint64(sum[:])
 }
 

@@ -18,7 +18,7 @@ type item struct {
 
 func integerItem(n int64) item { return item{number: n, isInteger: true} }
 
-// digits is room for an integer in decimal.
+// digits is a buffer for an integer in decimal.
 type digits [20]byte
 
 // bytes returns the item as a string, for which it may use buffer.

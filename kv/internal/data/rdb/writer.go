@@ -96,7 +96,7 @@ func (e *encoder) flush() {
 	e.buf = e.buf[:0]
 }
 
-// reserve makes room for a few bytes.
+// reserve ensures that the buffer can take a few bytes.
 func (e *encoder) reserve(n int) {
 	switch {
 	case cap(e.buf)-len(e.buf) >= n:
@@ -115,8 +115,8 @@ func write[S string | []byte](e *encoder, s S) {
 		e.buf = field.AppendLong(e.buf, s, e.meter.Copied)
 		return
 	}
-	for room := cap(e.buf) - len(e.buf); len(s) > room; room = cap(e.buf) {
-		e.buf, s = append(e.buf, s[:room]...), s[room:]
+	for free := cap(e.buf) - len(e.buf); len(s) > free; free = cap(e.buf) {
+		e.buf, s = append(e.buf, s[:free]...), s[free:]
 		e.flush()
 	}
 	e.buf = append(e.buf, s...)

@@ -45,7 +45,7 @@ func (t *Table) move(from, to recordID) {
 	r := t.at(to)
 	*r = *t.at(from)
 	if t.usage != nil {
-		t.markExisting(from) // the survey may have passed the free slot, but not the record
+		t.markExisting(from) // MarkPages may have passed the free slot, but not the record
 		if mark := t.usage.remove(from, r); mark != 0 {
 			t.usage.add(to, r, mark)
 		}

@@ -25,7 +25,7 @@ func TestCompactFreesPagesAndKeepsRecords(t *testing.T) {
 		insert(i)
 	}
 	tracker := NewTracker(eviction.Setting{Policy: eviction.AllKeysLRU}, 1)
-	records.Survey(tracker, 0, len(records.pages)/2)
+	records.MarkPages(tracker, 0, len(records.pages)/2)
 	suspended := records.Get(nil)
 	records.SuspendDeadline(Deadline{suspended.Due(), suspended})
 	victims := rand.New(rand.NewPCG(1, 2)).Perm(count)[kept:]
@@ -58,7 +58,7 @@ func TestCompactFreesPagesAndKeepsRecords(t *testing.T) {
 	for _, i := range victims[:2*fewSlots] { // more than the free slots
 		insert(i)
 	}
-	records.Survey(tracker, 0, len(records.pages))
+	records.MarkPages(tracker, 0, len(records.pages))
 	if marked, _ := records.Evictable(); marked != len(model) {
 		t.Errorf("%d of %d keys can be evicted", marked, len(model))
 	}

@@ -320,21 +320,21 @@ func (t *Table) Ascend(from string, visit func(*Record) bool) {
 
 func (t *Table) walk(order *btree.BTreeG[orderItem], from string, visit func(*Record) bool) {
 	t.at(pivot).Key = from
-	var room [PrefetchKeys]recordID
-	waiting, more := room[:0], true
+	var scratch [PrefetchKeys]recordID
+	waiting, more := scratch[:0], true
 	visitWaiting := func() {
 		t.prefetchRecords(waiting, prefetchBytes)
 		for _, id := range waiting {
 			more = more && visit(t.at(id))
 		}
-		waiting = room[:0]
+		waiting = scratch[:0]
 		// The tree compares with the pivot in every node that it enters. If visit has suspended its job, a snapshot may have
 		// walked the table meanwhile.
 		t.at(pivot).Key = from
 	}
 	order.AscendGreaterOrEqual(t.item(pivot), func(item orderItem) bool {
 		waiting = append(waiting, item.id)
-		if len(waiting) == len(room) {
+		if len(waiting) == len(scratch) {
 			visitWaiting()
 		}
 		return more

@@ -60,8 +60,8 @@ type usage struct {
 	*Tracker
 	db    uint8
 	pages []*markPage // nil for a page of records that has never had a mark
-	// surveyed is the number of pages that [Table.Survey] has visited. Records in later pages may lack their marks.
-	surveyed    int
+	// markedPages is the number of pages that [Table.MarkPages] has visited. Records in later pages may lack their marks.
+	markedPages int
 	keys, bytes int    // the number and the memory of the records that have a mark
 	hand        int    // the page at which the last sample ended
 	noMark      uint32 // always zero
@@ -73,9 +73,9 @@ type markPage struct {
 	marks [pageRecords]uint32
 }
 
-// Survey makes the table keep marks for a tracker, or none if the tracker is nil. Existing records get their marks in
-// steps. Survey visits up to the given number of pages, and returns how many of them it did not need.
-func (t *Table) Survey(k *Tracker, db uint8, pages int) (left int) {
+// MarkPages makes the table keep marks for a tracker, or none if the tracker is nil. Existing records get their marks in
+// steps. MarkPages visits up to the given number of pages, and returns how many of them it did not need.
+func (t *Table) MarkPages(k *Tracker, db uint8, pages int) (left int) {
 	if k == nil || !k.setting.CoversDatabase(db) {
 		t.usage = nil
 		return pages
@@ -85,11 +85,11 @@ func (t *Table) Survey(k *Tracker, db uint8, pages int) (left int) {
 	}
 	u := t.usage
 	u.db = db
-	for ; pages > 0 && u.surveyed < len(t.pages); pages-- {
+	for ; pages > 0 && u.markedPages < len(t.pages); pages-- {
 		for i := range pageRecords {
-			t.markExisting(recordID(u.surveyed*pageRecords + i))
+			t.markExisting(recordID(u.markedPages*pageRecords + i))
 		}
-		u.surveyed++
+		u.markedPages++
 	}
 	return pages
 }
@@ -105,7 +105,7 @@ func (t *Table) markExisting(id recordID) {
 	}
 }
 
-// Evictable returns the number and the memory of the keys that may be evicted. It is too low until a survey has ended.
+// Evictable returns the number and the memory of the keys that may be evicted. It is too low until all pages are marked.
 func (t *Table) Evictable() (keys, bytes int) {
 	if t.usage == nil {
 		return 0, 0
@@ -141,11 +141,11 @@ func (t *Table) idOf(key []byte) recordID {
 	return t.collided[string(key)]
 }
 
-// markOf returns the place of a record's mark, even if the survey has not reached the record. The caller may change the
+// markOf returns the place of a record's mark, even if MarkPages has not reached the record. The caller may change the
 // mark unless it is zero.
 func (t *Table) markOf(id recordID) *uint32 {
 	u := t.usage
-	if int(id/pageRecords) >= u.surveyed {
+	if int(id/pageRecords) >= u.markedPages {
 		t.markExisting(id)
 	}
 	if u.markAt(id) == 0 {

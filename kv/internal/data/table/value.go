@@ -18,7 +18,7 @@ const ChunkBytes = 64 << 10
 // patch.go describes the chunks that are changed in place.
 type Value struct {
 	body *body         // nil for a string of one chunk that was never private
-	last compact.Bytes // the last chunk, empty only if the string is; it may have room for more. See also packedBodies.
+	last compact.Bytes // the last chunk, empty only if the string is; it may have spare capacity. See also packedBodies.
 }
 
 // zeros is the chunk that all gaps share.
@@ -209,7 +209,7 @@ func (v *Value) AppendChunks(list [][]byte) [][]byte {
 }
 
 // append appends a copy of b, and reserves space in the last chunk for the bytes expected to follow (more). The
-// capacity grows by a fifth, so that the chunk is not copied on every append. The memory limit does not count that room.
+// capacity grows by a fifth, so that the chunk is not copied on every append. The memory limit does not count spare capacity.
 func (v *Value) append(b []byte, more int) {
 	for len(b) > 0 {
 		if v.last.Len() == ChunkBytes {
@@ -218,8 +218,8 @@ func (v *Value) append(b []byte, more int) {
 		last := v.last.Slice()
 		n := min(len(b), ChunkBytes-len(last))
 		if len(last)+n > cap(last) {
-			room := len(last) + max(len(b)+more, v.Len()/5)
-			last = append(slices.Grow([]byte(nil), min(room, ChunkBytes)), last...)
+			capacity := len(last) + max(len(b)+more, v.Len()/5)
+			last = append(slices.Grow([]byte(nil), min(capacity, ChunkBytes)), last...)
 			if v.hasChunks() {
 				delete(v.body.private, v.ChunkCount()) // it would keep the old chunk in memory
 			}

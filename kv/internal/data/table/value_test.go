@@ -95,7 +95,7 @@ func TestAppendByteByByte(t *testing.T) {
 func TestPutAllocatesItsValue(t *testing.T) {
 	for _, size := range []int{0, 1, 100, ChunkBytes, ChunkBytes + 1} {
 		if v := NewValue(make([]byte, size), nil); cap(v.last.Slice()) > max(v.last.Len(), 1) {
-			t.Errorf("%d bytes in room for %d", v.last.Len(), cap(v.last.Slice()))
+			t.Errorf("%d bytes in a capacity of %d", v.last.Len(), cap(v.last.Slice()))
 		}
 	}
 }

@@ -15,7 +15,7 @@ func Grown(m ring.Map, count int, ruled map[int]uint64, statusOf func(ring.NodeI
 	if m.Balance.Mode != ring.BalanceOn || count <= m.Span() {
 		return m, false
 	}
-	present := Survey(m, m, statusOf)
+	present := NewCluster(m, m, statusOf)
 	var even Partition
 	for _, p := range present.Partitions {
 		even.Bytes += p.Bytes / uint64(count)
@@ -46,7 +46,7 @@ func Grown(m ring.Map, count int, ruled map[int]uint64, statusOf func(ring.NodeI
 // then move while they are still small. Partitions that are about to shrink stay where they are.
 func Anticipate(m, goal ring.Map, sizes []uint64, statusOf func(ring.NodeID) wire.NodeStatus) ring.Balance {
 	m, _ = replan(m, goal, func(m, goal ring.Map) Cluster {
-		c := Survey(m, goal, statusOf)
+		c := NewCluster(m, goal, statusOf)
 		before := c.sums(c.unevictable)
 		var leaving, leavingEvictable uint64
 		for p, size := range sizes {

@@ -17,7 +17,7 @@ type Cluster struct {
 	Nodes []Node
 	// Partitions omits the spare groups.
 	Partitions []Partition
-	// Evicts reports that the cluster makes room by evicting keys.
+	// Evicts reports that the cluster frees memory by evicting keys.
 	Evicts bool
 	// BusyCalls is the number of calls per second below which a node keeps its leaders. Zero selects the default.
 	BusyCalls uint64
@@ -76,7 +76,7 @@ type Change struct {
 	Reason string
 }
 
-// Plan returns a few changes that make the cluster clearly more even. Usually there are none. Room comes before load, so a plan
+// Plan returns a few changes that make the cluster clearly more even. Usually there are none. Capacity comes before load, so a plan
 // moves either replicas or leaders.
 func Plan(c Cluster) []Change {
 	if changes := planReplicas(c); len(changes) > 0 {

@@ -10,14 +10,14 @@ import (
 
 // These constants are multiples of [History.Interval].
 const (
-	sampleIntervals  = 2   // the least time between two samples
-	fillingIntervals = 10  // how long a node must have been filling
-	fullIntervals    = 3   // the same for a node that refuses writes
-	loadIntervals    = 30  // how long a load must have been uneven
-	restIntervals    = 300 // how long a replica stays where a plan has put it
-	quietIntervals   = 80  // how long without a plan for replicas ends all such rests
-	barIntervals     = 60  // how long a move that could not begin is not planned again
-	returnIntervals  = 10  // how long no plan returns a replica to the node from which a plan has taken it
+	sampleIntervals   = 2   // the least time between two samples
+	fillingIntervals  = 10  // how long a node must have been filling
+	fullIntervals     = 3   // the same for a node that refuses writes
+	loadIntervals     = 30  // how long a load must have been uneven
+	cooldownIntervals = 300 // how long a replica stays where a plan has put it
+	quietIntervals    = 80  // how long without a plan for replicas ends all such cooldowns
+	barIntervals      = 60  // how long a move that could not begin is not planned again
+	returnIntervals   = 10  // how long no plan returns a replica to the node from which a plan has taken it
 )
 
 // steadyShare is the share of the time in which a plan for leaders must have helped.
@@ -34,8 +34,8 @@ type History struct {
 	// leadersSince is when a leader was last seen to change, or planned to change.
 	leadersSince time.Duration
 	// plannedAt is when a plan last moved replicas.
-	plannedAt       time.Duration
-	resting, barred []mark
+	plannedAt         time.Duration
+	cooldowns, barred []mark
 }
 
 // A sample holds each partition's unevictable bytes at one time, and its calls per second since the sample before.
@@ -80,7 +80,7 @@ func (h *History) Record(now time.Duration, c Cluster) {
 		h.samples = needed
 	}
 	hasEnded := func(m mark) bool { return m.until <= now }
-	h.resting = slices.DeleteFunc(h.resting, hasEnded)
+	h.cooldowns = slices.DeleteFunc(h.cooldowns, hasEnded)
 	h.barred = slices.DeleteFunc(h.barred, hasEnded)
 }
 
@@ -117,7 +117,7 @@ func (h *History) Bar(now time.Duration, replica Replica) {
 
 // HasPlanned reports whether a recent plan has chosen a replica.
 func (h *History) HasPlanned(replica Replica) bool {
-	return slices.ContainsFunc(h.resting, func(m mark) bool { return m.Replica == replica })
+	return slices.ContainsFunc(h.cooldowns, func(m mark) bool { return m.Replica == replica })
 }
 
 // Plan is like [Plan], but acts only on what has lasted. Replicas that have not begun to move are redirected at once, because that
@@ -129,7 +129,7 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 	changes := planReplicas(h.restrict(now, c))
 	for _, change := range changes {
 		h.plannedAt = now
-		h.resting = append(h.resting, mark{Replica{change.Partition, change.To}, now + restIntervals*h.Interval})
+		h.cooldowns = append(h.cooldowns, mark{Replica{change.Partition, change.To}, now + cooldownIntervals*h.Interval})
 		h.barred = append(h.barred, mark{Replica{change.Partition, change.From}, now + returnIntervals*h.Interval})
 	}
 	if len(changes) > 0 || now-h.leadersSince < fillingIntervals*h.Interval {
@@ -165,7 +165,7 @@ func (h *History) restrict(now time.Duration, c Cluster) Cluster {
 		isNearlyFull[n.ID] = hasLasted && present > HealingShare*whole
 	}
 	isQuiet := now-h.plannedAt >= quietIntervals*h.Interval
-	for _, m := range h.resting {
+	for _, m := range h.cooldowns {
 		if p := &c.Partitions[m.Partition]; !isQuiet && !isNearlyFull[m.Node] && slices.Contains(p.Holders, m.Node) {
 			p.Pinned = append(slices.Clip(p.Pinned), m.Node)
 		}
@@ -177,7 +177,7 @@ func (h *History) restrict(now time.Duration, c Cluster) Cluster {
 	return c
 }
 
-// restoreCapacities judges a node that seems to be filling by a higher recent capacity. A disk briefly has less room while a replica
+// restoreCapacities judges a node that seems to be filling by a higher recent capacity. A disk briefly has less space while a replica
 // arrives or is being deleted, so each move would otherwise cause further moves.
 func (h *History) restoreCapacities(c Cluster) {
 	used := c.sums(c.unevictable)

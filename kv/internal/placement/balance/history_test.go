@@ -7,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-func TestReplicasRestOnlyWhilePlansFollowEachOther(t *testing.T) {
+func TestReplicasCoolDownOnlyWhilePlansFollowEachOther(t *testing.T) {
 	c, h := newCluster(t, 6, 1, 12, 3), History{Interval: time.Second}
 	const filling = 1
 	held := c.Map.PartitionsOf(filling)
@@ -17,11 +17,11 @@ func TestReplicasRestOnlyWhilePlansFollowEachOther(t *testing.T) {
 	h.Record(0, c)
 	for _, p := range held {
 		for _, id := range c.Partitions[p].Owners {
-			h.resting = append(h.resting, mark{Replica{p, id}, restIntervals * time.Second})
+			h.cooldowns = append(h.cooldowns, mark{Replica{p, id}, cooldownIntervals * time.Second})
 		}
 	}
 	now := time.Duration(0)
-	for now < restIntervals*time.Second && len(h.Plan(now, c)) == 0 {
+	for now < cooldownIntervals*time.Second && len(h.Plan(now, c)) == 0 {
 		now += sampleIntervals * time.Second
 		h.Record(now, c)
 	}

@@ -100,7 +100,7 @@ func (c Cluster) averageCalls() int64 {
 	return max(c.totalCalls()/int64(leaders), 1)
 }
 
-// isEvenlyLoaded reports whether the ring's choice of leaders stands, and suits the load because all partitions are equally busy.
+// isEvenlyLoaded reports whether the ring's choice of leaders stands, and spreads the load because all partitions are equally busy.
 func (c Cluster) isEvenlyLoaded() bool {
 	most := c.totalCalls() * evenShare / whole / int64(len(c.Partitions))
 	standsOut := func(p Partition) bool { return int64(p.Calls) > most }

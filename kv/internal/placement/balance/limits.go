@@ -26,7 +26,7 @@ func (c Cluster) Check(e ring.Exception) error {
 	case !partition.Healthy && c.hasOtherFailure(partition, e.From):
 		return fmt.Errorf("partition %d cannot move while it lacks a leader or another of its replicas: see 'understudy status'", p)
 	}
-	r := c.room()
+	r := c.occupancy()
 	for other := range c.Partitions { // a replica that should leave the node may be unable to
 		if other != p && c.holds(to, other) && !slices.Contains(c.Partitions[other].Owners, e.To) {
 			r.add(other, to, 1)

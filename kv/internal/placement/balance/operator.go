@@ -67,7 +67,7 @@ func (c Cluster) explainLeaders() string {
 
 // CheckOwners returns why the partitions cannot move to other owners now, or nil. It does not check the zones.
 func (c Cluster) CheckOwners(owners [][]ring.NodeID) error {
-	at, after := c.positions(), c.room()
+	at, after := c.positions(), c.occupancy()
 	var moves []move
 	for p, partition := range c.Partitions {
 		leaving := ring.Without(partition.Owners, owners[p])
@@ -86,7 +86,7 @@ func (c Cluster) CheckOwners(owners [][]ring.NodeID) error {
 		}
 		after.add(m.partition, m.to, 1)
 	}
-	if !c.room().hasOrder(moves) {
+	if !c.occupancy().hasOrder(moves) {
 		return fmt.Errorf("the nodes cannot exchange their replicas without passing %d%% of their room", percent(after.ceiling))
 	}
 	return nil

@@ -87,7 +87,7 @@ func (k *packing) reach(a aim, sources []int, level int64) []move {
 	}
 	k.effort += len(k.used)
 	limits := make([]int64, len(k.used))
-	var room int64
+	var free int64
 	for node, used := range k.used {
 		limit := k.capacity[node] * min(level, a.ceiling) / whole
 		if k.share(node) >= level && slices.Contains(sources, node) {
@@ -95,9 +95,9 @@ func (k *packing) reach(a aim, sources []int, level int64) []move {
 		} else {
 			limits[node] = max(limit, used)
 		}
-		room += limits[node] - used
+		free += limits[node] - used
 	}
-	if room < 0 {
+	if free < 0 {
 		return nil
 	}
 	a.prepare(sources, level)

@@ -19,10 +19,10 @@ const (
 // replicaPrice is the [aim.price] for replicas.
 const replicaPrice = 5
 
-// maxDestinations is how many of the nodes with the most room are tried for each replica.
+// maxDestinations is how many of the nodes with the most free capacity are tried for each replica.
 const maxDestinations = 8
 
-// planReplicas relieves the nodes that the target placement fills. If some of its replicas have no room anywhere, the cluster
+// planReplicas relieves the nodes that the target placement fills. If some of its replicas have no capacity anywhere, the cluster
 // will not reach that placement, so the nodes are then judged without those moves.
 func planReplicas(c Cluster) []Change {
 	if len(c.Partitions) < 2 || len(c.Nodes) <= c.Map.Replicas {
@@ -39,7 +39,7 @@ func planReplicas(c Cluster) []Change {
 }
 
 // withoutHopelessMoves returns the cluster in which a partition stays where it is if it need not move, and is too large for every
-// other node. Such a move would claim its destination for good, and seem to free room that a lost replica then waits for.
+// other node. Such a move would claim its destination for good, and seem to free capacity that a lost replica then waits for.
 func (c Cluster) withoutHopelessMoves() Cluster {
 	c = c.clone()
 	for p := range c.Partitions {
@@ -65,17 +65,17 @@ func (c Cluster) reachable() (reachable Cluster, differs bool) {
 	c = c.clone()
 	used, at, ceiling := c.sums(c.unevictable), c.positions(), c.ceiling()
 	isUnready := func(id ring.NodeID) bool { return !c.Nodes[at[id]].Ready }
-	lacksRoom := func(id ring.NodeID) bool { return c.Nodes[at[id]].share(used[at[id]]) > ceiling }
+	lacksCapacity := func(id ring.NodeID) bool { return c.Nodes[at[id]].share(used[at[id]]) > ceiling }
 	for p := range c.Partitions {
 		partition := &c.Partitions[p]
 		awaited := partition.awaited()
-		if len(awaited) > 0 && (slices.ContainsFunc(awaited, lacksRoom) || slices.ContainsFunc(partition.Owners, isUnready)) {
+		if len(awaited) > 0 && (slices.ContainsFunc(awaited, lacksCapacity) || slices.ContainsFunc(partition.Owners, isUnready)) {
 			partition.Owners, partition.Pinned = partition.Holders, partition.Holders
 			differs = true
 		}
 	}
-	for node, n := range c.Nodes { // what room such a node has is meant for the replicas that it awaits
-		c.Nodes[node].Ready = n.Ready && !lacksRoom(n.ID)
+	for node, n := range c.Nodes { // what capacity such a node has is meant for the replicas that it awaits
+		c.Nodes[node].Ready = n.Ready && !lacksCapacity(n.ID)
 	}
 	return c, differs
 }
@@ -84,30 +84,30 @@ func (c Cluster) reachable() (reachable Cluster, differs bool) {
 type replicaPlan struct {
 	Cluster
 	packing
-	room   room
-	at     map[ring.NodeID]int
-	spread zones.Spread
+	occupancy occupancy
+	at        map[ring.NodeID]int
+	spread    zones.Spread
 	// awaits marks the nodes that have yet to receive a replica.
 	awaits []bool
-	// overbooked marks the nodes that have no room for all such replicas.
+	// overbooked marks the nodes that have no capacity for all such replicas.
 	overbooked []bool
 
 	// The remaining fields belong to one search.
 	level        int64
 	sources      []int
-	byRoom       []int // the ready nodes, with the most room first
+	byFreeBytes  []int // the ready nodes, with the most free capacity first
 	destinations map[item][]int
 }
 
 func newReplicaPlan(c Cluster) *replicaPlan {
-	r := &replicaPlan{Cluster: c, room: c.room(), at: c.positions(), spread: c.spread()}
+	r := &replicaPlan{Cluster: c, occupancy: c.occupancy(), at: c.positions(), spread: c.spread()}
 	r.awaits, r.overbooked = make([]bool, len(c.Nodes)), make([]bool, len(c.Nodes))
-	r.packing = packing{used: c.sums(c.unevictable), items: make([][]item, len(c.Nodes)), options: r.movesOf, isFeasible: r.room.hasOrder}
+	r.packing = packing{used: c.sums(c.unevictable), items: make([][]item, len(c.Nodes)), options: r.movesOf, isFeasible: r.occupancy.hasOrder}
 	r.leastPrice = 1
 	for node, n := range c.Nodes {
 		r.capacity = append(r.capacity, n.capacity())
 		if n.Ready {
-			r.byRoom = append(r.byRoom, node)
+			r.byFreeBytes = append(r.byFreeBytes, node)
 		}
 	}
 	for p, partition := range c.Partitions {
@@ -120,7 +120,7 @@ func newReplicaPlan(c Cluster) *replicaPlan {
 			}
 			if isAwaited {
 				r.awaits[it.node] = true
-				r.overbooked[it.node] = r.share(it.node) >= r.room.ceiling
+				r.overbooked[it.node] = r.share(it.node) >= r.occupancy.ceiling
 				r.leastPrice = 0
 			}
 		}
@@ -136,7 +136,7 @@ func (c Cluster) holds(node, p int) bool {
 
 func (r *replicaPlan) changes() (changes []Change) {
 	moves := r.relieve(aim{
-		trigger: fillingShare, floor: relievedShare, ceiling: r.room.ceiling, price: replicaPrice,
+		trigger: fillingShare, floor: relievedShare, ceiling: r.occupancy.ceiling, price: replicaPrice,
 		worthwhile: r.worthwhile, prepare: r.prepare,
 	})
 	before := slices.Clone(r.used)
@@ -175,25 +175,25 @@ func (r *replicaPlan) worthwhile(node int) []int64 {
 	}
 	lower := min(r.share(node)-gain, maxShare)
 	if r.overbooked[node] {
-		return []int64{r.room.ceiling - 1, lower}
+		return []int64{r.occupancy.ceiling - 1, lower}
 	}
 	return []int64{lower}
 }
 
 func (r *replicaPlan) hasReadyNodeBelow(share int64) bool {
-	return slices.ContainsFunc(r.byRoom, func(node int) bool { return r.share(node) < share })
+	return slices.ContainsFunc(r.byFreeBytes, func(node int) bool { return r.share(node) < share })
 }
 
 func (r *replicaPlan) prepare(sources []int, level int64) {
 	r.sources, r.level, r.destinations = sources, level, map[item][]int{}
-	free := func(node int) int64 { return r.capacity[node]*min(level, r.room.ceiling)/whole - r.used[node] }
-	slices.SortStableFunc(r.byRoom, func(a, b int) int { return cmp.Compare(free(b), free(a)) })
+	free := func(node int) int64 { return r.capacity[node]*min(level, r.occupancy.ceiling)/whole - r.used[node] }
+	slices.SortStableFunc(r.byFreeBytes, func(a, b int) int { return cmp.Compare(free(b), free(a)) })
 }
 
 // movesOf appends the possible moves of a replica. Their cost is mainly the additional bytes that they copy.
 func (r *replicaPlan) movesOf(list []move, it item, earlier []move) []move {
 	partition, isHeld := &r.Partitions[it.partition], r.holds(it.node, it.partition)
-	if isHeld && r.overbooked[it.node] && r.level >= r.room.ceiling { // waiting replicas would only take its place
+	if isHeld && r.overbooked[it.node] && r.level >= r.occupancy.ceiling { // waiting replicas would only take its place
 		return list
 	}
 	owners, hasMoved := partition.Owners, false
@@ -210,7 +210,7 @@ func (r *replicaPlan) movesOf(list []move, it item, earlier []move) []move {
 		}
 		cost := int64(1)
 		if !r.holds(to, it.partition) {
-			cost += bytes * min(r.Nodes[to].share(r.room.unevictable[to]+it.size), maxShare) / whole / 8 // an emptier node is better
+			cost += bytes * min(r.Nodes[to].share(r.occupancy.unevictable[to]+it.size), maxShare) / whole / 8 // an emptier node is better
 		}
 		if isHeld {
 			cost += bytes
@@ -223,7 +223,7 @@ func (r *replicaPlan) movesOf(list []move, it item, earlier []move) []move {
 	return list
 }
 
-// destinationsOf returns the nodes with the most room for a replica, the nodes that still have one, and the sources, which may
+// destinationsOf returns the nodes with the most free capacity for a replica, the nodes that still have one, and the sources, which may
 // take it in exchange for a larger replica.
 func (r *replicaPlan) destinationsOf(it item) []int {
 	list, isKnown := r.destinations[it]
@@ -236,7 +236,7 @@ func (r *replicaPlan) destinationsOf(it item) []int {
 			list = append(list, node)
 		}
 	}
-	for _, node := range r.byRoom {
+	for _, node := range r.byFreeBytes {
 		consider(node)
 		if len(list) == maxDestinations {
 			break
@@ -258,10 +258,10 @@ func (r *replicaPlan) allows(owners []ring.NodeID, it item, to int) bool {
 	if isExcluded || r.blocksHealing(owners, it, to) {
 		return false
 	}
-	return n.Ready && n.share(it.size) < r.room.ceiling && r.spread.Allows(owners, r.Nodes[it.node].ID, n.ID)
+	return n.Ready && n.share(it.size) < r.occupancy.ceiling && r.spread.Allows(owners, r.Nodes[it.node].ID, n.ID)
 }
 
-// blocksHealing reports whether a move would make a lost replica depend on a destination without room. Any new replica of a partition
+// blocksHealing reports whether a move would make a lost replica depend on a destination without capacity. Any new replica of a partition
 // replaces the lost one first, so keeping a present holder instead of a new replica is not free.
 func (r *replicaPlan) blocksHealing(owners []ring.NodeID, it item, to int) bool {
 	partition := &r.Partitions[it.partition]
@@ -272,6 +272,6 @@ func (r *replicaPlan) blocksHealing(owners []ring.NodeID, it item, to int) bool 
 	}
 	return slices.ContainsFunc(ring.Without(owners, partition.Holders), func(id ring.NodeID) bool {
 		node := r.at[id]
-		return r.Nodes[node].share(r.room.unevictable[node]) >= r.room.ceiling
+		return r.Nodes[node].share(r.occupancy.unevictable[node]) >= r.occupancy.ceiling
 	})
 }

@@ -78,7 +78,7 @@ func (a attempt) moves() []move {
 }
 
 // search returns the cheapest moves it can find that bring all nodes within their limits, or nil. Only the
-// sources may exceed their limits at first. A move may take its destination over the limit, so that later moves make room there.
+// sources may exceed their limits at first. A move may take its destination over the limit, so that later moves free capacity there.
 //
 // This is a beam search. Each step extends the most promising attempts by one move off the node with the largest excess.
 func (k *packing) search(sources []int, limits []int64) []move {

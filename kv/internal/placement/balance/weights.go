@@ -76,7 +76,7 @@ func PartitionWeights(m ring.Map, replicas map[Replica]Weight, status func(ring.
 }
 
 // estimateUnknown gives each partition without a working owner at least the average weight of the other partitions. Its damaged
-// replicas look empty, but they need their room again as soon as another owner returns.
+// replicas look empty, but they need their capacity again as soon as another owner returns.
 func estimateUnknown(m ring.Map, weights []Weight, status func(ring.NodeID) wire.NodeStatus) {
 	var total Weight
 	var unknown []int

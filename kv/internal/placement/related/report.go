@@ -79,7 +79,7 @@ func largestParts(parts []Part) []Part {
 	})[:maxParts]
 }
 
-// maxSizes leaves room for the rules of a map, the controller's candidates and an operator's new rules.
+// maxSizes is enough for the rules of a map, the controller's candidates and an operator's new rules.
 const maxSizes = 3 * ring.MaxRules
 
 // Encode returns the encoding of r, as docs/internals/wire.md specifies it.

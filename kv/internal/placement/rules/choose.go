@@ -15,16 +15,16 @@ const (
 	// A prefix that contains longer busy prefixes needs 1/widePart of all their calls for itself. A call across
 	// partitions costs about that many calls within a partition.
 	widePart = 40
-	// When there is no room for another rule, a prefix needs displacingFactor times the calls of the quietest rule, and
+	// When no further rule fits, a prefix needs displacingFactor times the calls of the quietest rule, and
 	// at least that multiple of MinCalls.
 	displacingFactor = 10
-	// maxCandidates bounds the work of one survey.
+	// maxCandidates bounds the work of one choice.
 	maxCandidates = 8 * ring.MaxRules
 )
 
 // Candidates returns the prefixes that are busy enough for an automatic rule beside the given rules. The busiest prefix comes
 // first, so a prefix precedes the longer prefixes that it contains.
-func (s Survey) Candidates(beside ring.Rules) (prefixes []string) {
+func (s Inputs) Candidates(beside ring.Rules) (prefixes []string) {
 	rules, calls := slices.Collect(beside.All()), map[string]uint64{}
 	for _, rate := range sumByPrefix(append(s.pipelined(), s.Rates...)) {
 		if min(rate.Last, rate.Before) < MinCalls || s.isTaken(rules, rate.Prefix) || len(prefixes) == maxCandidates {
@@ -46,7 +46,7 @@ type Shortlist struct {
 }
 
 // Next returns the candidates to measure next, in their given order.
-func (l *Shortlist) Next(s Survey, candidates []string) []string {
+func (l *Shortlist) Next(s Inputs, candidates []string) []string {
 	l.turn++
 	rejectedIn := map[string]int{}
 	for _, prefix := range candidates {
@@ -64,7 +64,7 @@ func (l *Shortlist) Next(s Survey, candidates []string) []string {
 
 // pipelined returns the calls that need the coordinator despite their rules, under the prefix that those rules share. A
 // connection that uses several queues sends such calls, because its commands must take effect in order.
-func (s Survey) pipelined() (rates []related.Rate) {
+func (s Inputs) pipelined() (rates []related.Rate) {
 	if !s.Settled {
 		return nil
 	}
@@ -83,7 +83,7 @@ func (s Survey) pipelined() (rates []related.Rate) {
 }
 
 // isTaken reports whether a rule covers the prefix already, an operator's rule lies within it, or it is forbidden.
-func (s Survey) isTaken(rules []ring.Rule, prefix string) bool {
+func (s Inputs) isTaken(rules []ring.Rule, prefix string) bool {
 	return s.Map.Forbids(prefix) || slices.ContainsFunc(rules, func(rule ring.Rule) bool {
 		return strings.HasPrefix(prefix, rule.Prefix) || (!rule.Automatic && rule.Overlaps(prefix))
 	})
@@ -92,14 +92,14 @@ func (s Survey) isTaken(rules []ring.Rule, prefix string) bool {
 // Choose returns the rules that the map should have. It drops the automatic rules that a review has named, and those that do
 // not fit. If all fit, it adds the candidates that have been measured, are worth their cost and fit. So the queues within a
 // costly rule get their own rules in the same step. An idle rule stays, because its queue may be busy again.
-func (s Survey) Choose(candidates []string, reviewed []Drop) (chosen ring.Rules, dropped []Drop) {
+func (s Inputs) Choose(candidates []string, reviewed []Drop) (chosen ring.Rules, dropped []Drop) {
 	chosen = s.Map.Rules.Without(func(rule ring.Rule) bool {
 		return slices.ContainsFunc(reviewed, func(drop Drop) bool { return drop.Prefix == rule.Prefix })
 	})
 	_, shortages := s.Place(chosen)
 	chosen = chosen.Without(func(rule ring.Rule) bool {
 		_, inForce := s.Map.Layout.Rules.Find(rule.Prefix)
-		isStuck := s.LacksRoom && s.Map.ChangingRules() && !inForce // the estimate was too low
+		isStuck := s.LacksCapacity && s.Map.ChangingRules() && !inForce // the estimate was too low
 		isShort := slices.ContainsFunc(shortages, func(short Shortage) bool { return short.Prefix == rule.Prefix })
 		if rule.Automatic && (isShort || isStuck) {
 			dropped = append(dropped, Drop{rule.Prefix, Fills})
@@ -123,7 +123,7 @@ func (s Survey) Choose(candidates []string, reviewed []Drop) (chosen ring.Rules,
 }
 
 // with adds an automatic rule in place of the automatic rules that it contains. It reports false if that is not possible.
-func (s Survey) with(rules ring.Rules, prefix string) (ring.Rules, bool) {
+func (s Inputs) with(rules ring.Rules, prefix string) (ring.Rules, bool) {
 	list := slices.Collect(rules.All())
 	if s.isTaken(list, prefix) {
 		return rules, false
@@ -138,7 +138,7 @@ func (s Survey) with(rules ring.Rules, prefix string) (ring.Rules, bool) {
 
 // withoutQuietest removes an unused rule. If there is none, it removes the automatic rule with the fewest calls, provided that
 // these calls and MinCalls are within the limit.
-func (s Survey) withoutQuietest(list []ring.Rule, limit uint64) []ring.Rule {
+func (s Inputs) withoutQuietest(list []ring.Rule, limit uint64) []ring.Rule {
 	if i := slices.IndexFunc(list, s.isUnused); i >= 0 {
 		return slices.Delete(list, i, i+1)
 	}
@@ -155,7 +155,7 @@ func (s Survey) withoutQuietest(list []ring.Rule, limit uint64) []ring.Rule {
 }
 
 // HasNewPrefix reports whether a prefix without a rule has just become busy, and may be a candidate after the next window.
-func (s Survey) HasNewPrefix() bool {
+func (s Inputs) HasNewPrefix() bool {
 	rules := slices.Collect(s.Map.Rules.All())
 	return slices.ContainsFunc(s.Rates, func(rate related.Rate) bool {
 		return rate.Last >= MinCalls && rate.Before < MinCalls && !s.isTaken(rules, rate.Prefix)
@@ -163,13 +163,13 @@ func (s Survey) HasNewPrefix() bool {
 }
 
 // BusiestCandidates returns as many candidates as are measured at once.
-func (s Survey) BusiestCandidates() []string {
+func (s Inputs) BusiestCandidates() []string {
 	candidates := s.Candidates(s.Map.Rules)
 	return candidates[:min(len(candidates), ring.MaxRules)]
 }
 
 // Suggestions returns the busiest candidates that are worth their cost, and that no busier suggestion contains.
-func (s Survey) Suggestions() (prefixes []string) {
+func (s Inputs) Suggestions() (prefixes []string) {
 	for _, prefix := range s.BusiestCandidates() {
 		if s.isWorthAdding(prefix) && !slices.ContainsFunc(prefixes, ring.Rule{Prefix: prefix}.Overlaps) {
 			prefixes = append(prefixes, prefix)

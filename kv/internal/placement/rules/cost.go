@@ -48,7 +48,7 @@ type usage struct {
 }
 
 // usageOf sums the calls within a prefix. The earlier families count as used by the prefix's own calls.
-func (s Survey) usageOf(prefix string, earlier related.Families) usage {
+func (s Inputs) usageOf(prefix string, earlier related.Families) usage {
 	u := usage{ownFamilies: earlier}
 	var inner []related.Rate
 	for _, rate := range s.Rates {
@@ -66,7 +66,7 @@ func (s Survey) usageOf(prefix string, earlier related.Families) usage {
 		calls, family := max(rate.Last, rate.Before), related.FamilyOf([]byte(rate.Prefix), len(prefix))
 		u.all += calls
 		u.innerFamilies |= family.Set()
-		// A rule without own calls joins queues on purpose: see [Survey.pipelined].
+		// A rule without own calls joins queues on purpose: see [Inputs.pipelined].
 		if min(u.own, calls) >= MinCalls && !u.ownFamilies.Has(family) {
 			u.captured += calls
 			u.capturedFamilies |= family.Set()
@@ -82,19 +82,19 @@ func (s Survey) usageOf(prefix string, earlier related.Families) usage {
 }
 
 // Families returns the families that the calls of a rule for the prefix use.
-func (s Survey) Families(prefix string) related.Families {
+func (s Inputs) Families(prefix string) related.Families {
 	u := s.usageOf(prefix, 0)
 	return u.ownFamilies | u.joinedFamilies
 }
 
 // isWorthAdding reports whether a new rule for the prefix would save more than it costs. An unmeasured prefix costs nothing.
-func (s Survey) isWorthAdding(prefix string) bool {
+func (s Inputs) isWorthAdding(prefix string) bool {
 	return s.pays(s.Sizes[prefix], s.usageOf(prefix, 0), ownPrice, 1)
 }
 
 // isWorthKeeping is false if the present traffic shows that a rule costs much more than it saves. A paused backlog looks like
 // an idle cache. So the families that earlier calls have used still count as used, unless plain commands have taken them over.
-func (s Survey) isWorthKeeping(prefix string, earlier related.Families) bool {
+func (s Inputs) isWorthKeeping(prefix string, earlier related.Families) bool {
 	size, present, price := s.Sizes[prefix], s.usageOf(prefix, 0), uint64(ownPrice)
 	if size.Plain < busyPlain || s.isPolled(size) {
 		if present.all < MinCalls {
@@ -111,7 +111,7 @@ func (s Survey) isWorthKeeping(prefix string, earlier related.Families) bool {
 
 // isPolled reports whether the plain commands on a prefix use little of its data, as idle workers do. Collections among the
 // leaves do not count, because a queue may keep its jobs beside the keys that its workers poll.
-func (s Survey) isPolled(size related.Size) bool {
+func (s Inputs) isPolled(size related.Size) bool {
 	var used uint64
 	for _, part := range size.Parts {
 		if !size.PlainFamilies.Has(part.Family) {
@@ -126,7 +126,7 @@ func (s Survey) isPolled(size related.Size) bool {
 }
 
 // pays reports whether a rule costs at most factor times the calls that it saves. The price is for data that the calls use.
-func (s Survey) pays(size related.Size, u usage, price, factor uint64) bool {
+func (s Inputs) pays(size related.Size, u usage, price, factor uint64) bool {
 	if size.Keys < manyKeys {
 		return true
 	}
@@ -171,7 +171,7 @@ func (u usage) divide(size related.Size) (loose, unrelated uint64) {
 }
 
 // charge returns the share of a price that so many bytes cost.
-func (s Survey) charge(bytes, price uint64) uint64 {
+func (s Inputs) charge(bytes, price uint64) uint64 {
 	const thousandths = 1000
 	total := max(s.Bytes, leastData)
 	share := thousandths * (bytes - min(bytes, total/freePart)) / total

@@ -11,14 +11,14 @@ import (
 const partedPercent = 85
 
 // load returns the calls and plain commands per minute on a prefix.
-func (s Survey) load(prefix string) uint64 { return s.Calls(prefix) + s.Sizes[prefix].Plain }
+func (s Inputs) load(prefix string) uint64 { return s.Calls(prefix) + s.Sizes[prefix].Plain }
 
 // isBusy reports whether two rules like this one would make their leader busy.
-func (s Survey) isBusy(prefix string) bool { return 2*s.load(prefix) >= 60*s.BusyCalls }
+func (s Inputs) isBusy(prefix string) bool { return 2*s.load(prefix) >= 60*s.BusyCalls }
 
 // Part returns the rules in force, after it has moved busy rules that share a partition to quiet leaders. Moving leaders cannot
-// separate such rules. The smallest rules move first, and groups never move. The survey is the last that r has observed.
-func (r *Review) Part(s Survey) (placed ring.Rules, moved []string) {
+// separate such rules. The smallest rules move first, and groups never move. The inputs are the last that r has observed.
+func (r *Review) Part(s Inputs) (placed ring.Rules, moved []string) {
 	if s.Map.Balance.Mode != ring.BalanceOn || s.Scanned || len(s.Map.Moves) > 0 {
 		return s.Map.Layout.Rules, nil
 	}
@@ -32,7 +32,7 @@ func (r *Review) Part(s Survey) (placed ring.Rules, moved []string) {
 			continue
 		}
 		p.busy[p.partitionOf(rule)]++
-		if s.Map.RuleGroup(rule.Prefix) == 0 && !c.costly.holds && r.now >= c.restsUntil {
+		if s.Map.RuleGroup(rule.Prefix) == 0 && !c.costly.holds && r.now >= c.cooldownUntil {
 			movable = append(movable, rule)
 		}
 	}
@@ -82,7 +82,7 @@ func (p parting) moveAway(rule ring.Rule) bool {
 }
 
 // isWhole reports whether no node of a partition is failing, so that keys which move there lose no copy.
-func (s Survey) isWhole(partition int) bool {
+func (s Inputs) isWhole(partition int) bool {
 	return !slices.ContainsFunc(s.Map.Holders(partition), func(id ring.NodeID) bool {
 		member, _ := s.Map.Member(id)
 		return member.Failing()
@@ -90,7 +90,7 @@ func (s Survey) isWhole(partition int) bool {
 }
 
 // isRelocating reports whether the running change takes a rule from one partition to another.
-func (s Survey) isRelocating(prefix string) bool {
+func (s Inputs) isRelocating(prefix string) bool {
 	old, inForce := s.Map.Layout.Rules.Find(prefix)
 	next, stays := s.Map.Resize.Rules.Find(prefix)
 	return s.Map.ChangingRules() && inForce && stays && old.Slot != next.Slot

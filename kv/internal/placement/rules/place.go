@@ -35,7 +35,7 @@ var (
 // unless it has to join its group.
 //
 // Sizes are projected onto the target placement, so a rule that would block healing or growth overfills a node there.
-func (s Survey) Place(wanted ring.Rules) (ring.Rules, []Shortage) {
+func (s Inputs) Place(wanted ring.Rules) (ring.Rules, []Shortage) {
 	if len(s.Owners) == 1 {
 		return ring.Rules{}, nil
 	}
@@ -55,7 +55,7 @@ func (s Survey) Place(wanted ring.Rules) (ring.Rules, []Shortage) {
 }
 
 // Project returns the bytes of each partition under the rules of another layout with the same partition count.
-func (s Survey) Project(placed ring.Rules) []uint64 {
+func (s Inputs) Project(placed ring.Rules) []uint64 {
 	sizes, hashed := make([]uint64, len(s.Partitions)), s.Bytes
 	for p, partition := range s.Partitions {
 		sizes[p] = partition.Unruled
@@ -73,7 +73,7 @@ func (s Survey) Project(placed ring.Rules) []uint64 {
 }
 
 // units divides rules into the sets that share a partition: the groups, and each other rule by itself.
-func (s Survey) units(rules ring.Rules) (units [][]ring.Rule) {
+func (s Inputs) units(rules ring.Rules) (units [][]ring.Rule) {
 	positions := map[int]int{}
 	for rule := range rules.All() {
 		group := s.Map.RuleGroup(rule.Prefix)
@@ -87,18 +87,18 @@ func (s Survey) units(rules ring.Rules) (units [][]ring.Rule) {
 	return units
 }
 
-func (s Survey) callsOf(unit []ring.Rule) (calls uint64) {
+func (s Inputs) callsOf(unit []ring.Rule) (calls uint64) {
 	for _, rule := range unit {
 		calls += s.Calls(rule.Prefix)
 	}
 	return calls
 }
 
-// placed returns the partition of a rule that has a slot for the surveyed partition count.
-func (s Survey) placed(rule ring.Rule) (partition int, found bool) {
+// placed returns the partition of a rule that has a slot for the partition count of s.
+func (s Inputs) placed(rule ring.Rule) (partition int, found bool) {
 	var rules ring.Rules
 	switch m := s.Map; {
-	case s.LacksRoom && s.isRelocating(rule.Prefix) && m.RuleGroup(rule.Prefix) == 0: // a parted rule returns
+	case s.LacksCapacity && s.isRelocating(rule.Prefix) && m.RuleGroup(rule.Prefix) == 0: // a parted rule returns
 		rules = m.Layout.Rules
 	case m.Resizing() && m.Resize.Epoch != 0:
 		rules = m.Resize.Rules
@@ -109,8 +109,8 @@ func (s Survey) placed(rule ring.Rule) (partition int, found bool) {
 	return s.partitionOf(rule), found
 }
 
-// isPlaced reports whether all rules of a unit have one slot for the surveyed partition count.
-func (s Survey) isPlaced(unit []ring.Rule) bool {
+// isPlaced reports whether all rules of a unit have one slot for the partition count of s.
+func (s Inputs) isPlaced(unit []ring.Rule) bool {
 	first, _ := s.placed(unit[0])
 	return !slices.ContainsFunc(unit, func(rule ring.Rule) bool {
 		partition, found := s.placed(rule)
@@ -119,7 +119,7 @@ func (s Survey) isPlaced(unit []ring.Rule) bool {
 }
 
 // IsTogether reports whether the keys of a unit are in one partition now.
-func (s Survey) IsTogether(unit []ring.Rule) bool {
+func (s Inputs) IsTogether(unit []ring.Rule) bool {
 	first, _ := s.Map.Layout.Rules.Find(unit[0].Prefix)
 	return s.Map.Partitions() == 1 || !slices.ContainsFunc(unit, func(rule ring.Rule) bool {
 		placed, inForce := s.Map.Layout.Rules.Find(rule.Prefix)
@@ -127,14 +127,14 @@ func (s Survey) IsTogether(unit []ring.Rule) bool {
 	})
 }
 
-func (s Survey) partitionOf(placed ring.Rule) int { return ring.Partition(placed.Slot, len(s.Owners)) }
+func (s Inputs) partitionOf(placed ring.Rule) int { return ring.Partition(placed.Slot, len(s.Owners)) }
 
-func (s Survey) compareSizes(a, b ring.Rule) int {
+func (s Inputs) compareSizes(a, b ring.Rule) int {
 	return cmp.Compare(s.Sizes[a.Prefix].Bytes, s.Sizes[b.Prefix].Bytes)
 }
 
 // crowds reports whether a rule takes one of its nodes beyond the crowdingLimit.
-func (s Survey) crowds(rule ring.Rule) bool {
+func (s Inputs) crowds(rule ring.Rule) bool {
 	p := s.newPlan(s.Map.Rules)
 	partition, isPlaced := s.placed(rule)
 	return isPlaced && slices.ContainsFunc(s.Owners[partition], func(id ring.NodeID) bool {
@@ -144,7 +144,7 @@ func (s Survey) crowds(rule ring.Rule) bool {
 
 // A plan is a placement of rules that is being built.
 type plan struct {
-	Survey
+	Inputs
 	rules     []ring.Rule
 	shortages []Shortage
 	replicas  map[ring.NodeID]int64 // the number of partitions on each node
@@ -154,8 +154,8 @@ type plan struct {
 
 // newPlan returns a plan with those of the rules that have a slot. It begins with the measured sizes of the partitions, and
 // with the keys of all rules hashed. A change of the partition count hashes the other keys again too.
-func (s Survey) newPlan(rules ring.Rules) *plan {
-	p := &plan{Survey: s, replicas: map[ring.NodeID]int64{}, bytes: map[ring.NodeID]int64{}, calls: map[string]uint64{}}
+func (s Inputs) newPlan(rules ring.Rules) *plan {
+	p := &plan{Inputs: s, replicas: map[ring.NodeID]int64{}, bytes: map[ring.NodeID]int64{}, calls: map[string]uint64{}}
 	staying, hashed := make([]int64, len(s.Owners)), int64(s.Bytes)
 	for i, partition := range s.Partitions {
 		cache := min(partition.Unruled, partition.Evictable) // it fills its nodes on purpose
@@ -247,7 +247,7 @@ func (p *plan) shed() {
 	}
 }
 
-// addAnywhere adds a unit to the least busy partition that has room for it. A group prefers the partition of its largest rule.
+// addAnywhere adds a unit to the least busy partition that has capacity for it. A group prefers the partition of its largest rule.
 func (p *plan) addAnywhere(unit []ring.Rule) {
 	l, isAutomatic := operatorLimit, unit[0].Automatic
 	if isAutomatic && !p.IsTogether(unit) {

@@ -14,9 +14,9 @@ const (
 	forgivingFactor = 3
 	// unusedTime is how long a rule stays without keys and calls.
 	unusedTime = 24 * time.Hour
-	// busyTime is how long two rules must be busy to be parted, and restTime is how long a parted rule then stays in place.
-	busyTime, restTime = 20 * time.Second, 15 * time.Minute
-	// maxGap is the most time for which one survey counts.
+	// busyTime is how long two rules must be busy to be parted, and cooldown is how long a parted rule then stays in place.
+	busyTime, cooldown = 20 * time.Second, 15 * time.Minute
+	// maxGap is the most time for which one observation counts.
 	maxGap = 3 * related.Window
 )
 
@@ -29,10 +29,10 @@ type Review struct {
 type record struct {
 	families             related.Families // all that the rule's calls have used
 	costly, unused, busy streak
-	restsUntil           time.Duration
+	cooldownUntil        time.Duration
 }
 
-// A streak is how long a condition has held. It begins with the first survey that shows the condition.
+// A streak is how long a condition has held. It begins with the first observation that shows the condition.
 type streak struct {
 	holds bool
 	time  time.Duration
@@ -49,8 +49,8 @@ func (s *streak) observe(holds bool, elapsed, loss time.Duration) {
 	s.holds = holds
 }
 
-// Observe adds a survey that has the sizes of all rules.
-func (r *Review) Observe(s Survey, now time.Duration) {
+// Observe adds inputs that have the sizes of all rules.
+func (r *Review) Observe(s Inputs, now time.Duration) {
 	elapsed, records := min(now-r.now, maxGap), map[string]record{}
 	for rule := range s.Map.Rules.All() {
 		c := r.records[rule.Prefix]
@@ -59,14 +59,14 @@ func (r *Review) Observe(s Survey, now time.Duration) {
 		c.unused.observe(s.isUnused(rule), elapsed, c.unused.time)
 		c.busy.observe(s.isBusy(rule.Prefix), elapsed, c.busy.time)
 		if s.isRelocating(rule.Prefix) {
-			c.restsUntil = now + restTime
+			c.cooldownUntil = now + cooldown
 		}
 		records[rule.Prefix] = c
 	}
 	r.now, r.records = now, records
 }
 
-// Doubts reports whether the rule cost more than it saved in the last survey.
+// Doubts reports whether the rule cost more than it saved in the last observation.
 func (r *Review) Doubts(rule ring.Rule) bool { return r.records[rule.Prefix].costly.holds }
 
 // A Drop is an automatic rule that should leave.
@@ -85,8 +85,8 @@ const (
 	Unused Reason = "it has had no keys and no calls for a day"
 )
 
-// Drops returns the rules that have been costly or unused for long enough. The survey is the last that r has observed.
-func (r *Review) Drops(s Survey) (drops []Drop) {
+// Drops returns the rules that have been costly or unused for long enough. The inputs are the last that r has observed.
+func (r *Review) Drops(s Inputs) (drops []Drop) {
 	for rule := range s.Map.Rules.All() {
 		switch c := r.records[rule.Prefix]; {
 		case c.unused.time >= unusedTime:
@@ -100,7 +100,7 @@ func (r *Review) Drops(s Survey) (drops []Drop) {
 }
 
 // isUnused reports whether a rule is automatic, and has neither keys nor calls.
-func (s Survey) isUnused(rule ring.Rule) bool {
+func (s Inputs) isUnused(rule ring.Rule) bool {
 	size, measured := s.Sizes[rule.Prefix]
 	return rule.Automatic && measured && size.Keys == 0 && size.Plain == 0 && s.Calls(rule.Prefix) == 0
 }

@@ -15,10 +15,10 @@ import (
 // An application has keys of 300 bytes, and calls per second. A call lists its keys. A key whose name ends with $ is a string.
 type application struct{ keys, calls numbers }
 
-// survey describes a cluster without limits that has sampled the application.
-func (a application) survey(t *testing.T, rules string) Survey {
+// inputs describes a cluster without limits that has sampled the application.
+func (a application) inputs(t *testing.T, rules string) Inputs {
 	const keyBytes, seconds = 300, 4
-	s := newSurvey(t, rules, nil, nil)
+	s := newInputs(t, rules, nil, nil)
 	clear(s.Capacity)
 	var sampler related.Sampler
 	for window := range time.Duration(2) {
@@ -59,8 +59,8 @@ func (a application) survey(t *testing.T, rules string) Survey {
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// watch observes the same survey for some time, and returns the rules that follow.
-func (r *Review) watch(s Survey, d time.Duration) ring.Rules {
+// watch observes the same inputs for some time, and returns the rules that follow.
+func (r *Review) watch(s Inputs, d time.Duration) ring.Rules {
 	for end := r.now + d; r.now < end; {
 		r.Observe(s, r.now+related.Window)
 	}
@@ -108,7 +108,7 @@ func TestRuleMustSaveMoreThanItCosts(t *testing.T) {
 	} {
 		a := application{c.keys, c.calls}
 		for _, step := range [][2]string{{"", c.added}, {c.added, c.added}, {c.old, c.kept}, {c.kept, c.kept}} {
-			if got := new(Review).watch(a.survey(t, step[0]), time.Minute); got != parse(t, step[1]) {
+			if got := new(Review).watch(a.inputs(t, step[0]), time.Minute); got != parse(t, step[1]) {
 				t.Errorf("%s: %q became %v, want %q", c.name, step[0], got, step[1])
 			}
 		}
@@ -139,8 +139,8 @@ func TestRuleFollowsAChangeOfTraffic(t *testing.T) {
 		{"calls once used a log", "q:", numbers{"q:job:1$": 50_000}, numbers{"q:wait q:log:1": 5}, numbers{"q:wait q:active": 150}, true},
 	} {
 		var r Review
-		r.watch(application{c.keys, c.before}.survey(t, c.rule), related.Window)
-		s := application{c.keys, c.after}.survey(t, c.rule)
+		r.watch(application{c.keys, c.before}.inputs(t, c.rule), related.Window)
+		s := application{c.keys, c.after}.inputs(t, c.rule)
 		r.watch(s, time.Minute)
 		if drops := r.Drops(s); (len(drops) == 0) != c.stays {
 			t.Errorf("%s: got the drops %v", c.name, drops)
@@ -150,8 +150,8 @@ func TestRuleFollowsAChangeOfTraffic(t *testing.T) {
 
 func TestPipelinedQueuesWithStringsAreJoined(t *testing.T) {
 	a := application{numbers{"q:a:1$": 20_000, "q:b:1$": 20_000}, numbers{"q:a:wait q:a:1": 50, "q:b:wait q:b:1": 50}}
-	s := a.survey(t, "q:a: q:b:")
-	s.Settled, s.Spanning, s.Sizes["q:"] = true, s.Rates, a.survey(t, "q:").Sizes["q:"]
+	s := a.inputs(t, "q:a: q:b:")
+	s.Settled, s.Spanning, s.Sizes["q:"] = true, s.Rates, a.inputs(t, "q:").Sizes["q:"]
 	if got := choose(s); got != parse(t, "q:") {
 		t.Errorf("got %v", got)
 	}
@@ -159,7 +159,7 @@ func TestPipelinedQueuesWithStringsAreJoined(t *testing.T) {
 
 func TestOnlyLastingTrafficOrAFillingNodeRemovesARule(t *testing.T) {
 	keys := numbers{"q:job:1$": 100_000}
-	with := func(calls numbers) Survey { return application{keys, calls}.survey(t, "q:") }
+	with := func(calls numbers) Inputs { return application{keys, calls}.inputs(t, "q:") }
 	running, paused, read := with(numbers{"q:job:1 q:wait": 20}), with(numbers{"q:wait q:paused": 3}), with(numbers{"q:job:1": 400})
 	var r Review
 	r.watch(running, time.Minute)
@@ -175,7 +175,7 @@ func TestOnlyLastingTrafficOrAFillingNodeRemovesARule(t *testing.T) {
 }
 
 func TestUnusedRuleLeavesAfterADay(t *testing.T) {
-	s := application{numbers{"idle:1": 1}, numbers{"polled:a polled:b": 1}}.survey(t, "empty: idle: own:! polled:")
+	s := application{numbers{"idle:1": 1}, numbers{"polled:a polled:b": 1}}.inputs(t, "empty: idle: own:! polled:")
 	var r Review
 	if got := r.watch(s, 23*time.Hour); got != s.Map.Rules {
 		t.Errorf("after 23 hours: got %v", got)
@@ -185,12 +185,12 @@ func TestUnusedRuleLeavesAfterADay(t *testing.T) {
 	}
 }
 
-func TestUnusedRuleMakesRoom(t *testing.T) {
+func TestUnusedRuleIsDisplaced(t *testing.T) {
 	var all string
 	for i := range ring.MaxRules {
 		all += fmt.Sprintf("q%d: ", i)
 	}
-	s := newSurvey(t, all, numbers{"a:": MinCalls + 1, "b:": MinCalls}, nil)
+	s := newInputs(t, all, numbers{"a:": MinCalls + 1, "b:": MinCalls}, nil)
 	s.Sizes["q7:"] = related.Size{}
 	if got := choose(s); got != parse(t, strings.Replace(all, "q7:", "a:", 1)) {
 		t.Errorf("got %v", got)
@@ -200,24 +200,24 @@ func TestUnusedRuleMakesRoom(t *testing.T) {
 func TestBusyRulesAreParted(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		alter func(*Survey)
+		alter func(*Inputs)
 		want  []int
 	}{
-		{"the smaller rules move", func(*Survey) {}, []int{3, 0, 2, 0}},
-		{"a busy leader is avoided", func(s *Survey) { s.Partitions[3].Calls = 600 }, []int{2, 0, 5, 0}},
-		{"a failing node is avoided", func(s *Survey) { s.Map.Members[4].Down = true }, []int{1, 0, 5, 0}},
-		{"a small node is avoided", func(s *Survey) { s.Capacity[5] = 10 }, []int{1, 0, 5, 0}},
-		{"a group stays", func(s *Survey) { s.Map.RuleGroups = group(t, "a: c:") }, []int{0, 3, 0, 0}},
-		{"balancing is off", func(s *Survey) { s.Map.Balance.Mode = 0 }, []int{0, 0, 0, 0}},
-		{"the load is light", func(s *Survey) { s.BusyCalls = 1000 }, []int{0, 0, 0, 0}},
-		{"a client is scanning", func(s *Survey) { s.Scanned = true }, []int{0, 0, 0, 0}},
-		{"all leaders are busy", func(s *Survey) {
+		{"the smaller rules move", func(*Inputs) {}, []int{3, 0, 2, 0}},
+		{"a busy leader is avoided", func(s *Inputs) { s.Partitions[3].Calls = 600 }, []int{2, 0, 5, 0}},
+		{"a failing node is avoided", func(s *Inputs) { s.Map.Members[4].Down = true }, []int{1, 0, 5, 0}},
+		{"a small node is avoided", func(s *Inputs) { s.Capacity[5] = 10 }, []int{1, 0, 5, 0}},
+		{"a group stays", func(s *Inputs) { s.Map.RuleGroups = group(t, "a: c:") }, []int{0, 3, 0, 0}},
+		{"balancing is off", func(s *Inputs) { s.Map.Balance.Mode = 0 }, []int{0, 0, 0, 0}},
+		{"the load is light", func(s *Inputs) { s.BusyCalls = 1000 }, []int{0, 0, 0, 0}},
+		{"a client is scanning", func(s *Inputs) { s.Scanned = true }, []int{0, 0, 0, 0}},
+		{"all leaders are busy", func(s *Inputs) {
 			for i := range s.Partitions {
 				s.Partitions[i].Calls = 15_000
 			}
 		}, []int{0, 0, 0, 0}},
 	} {
-		s := newSurvey(t, "a: b: c: idle:", numbers{"a:": 9000, "b:": 9000, "c:": 9000}, numbers{"a:": 10, "b:": 30, "c:": 20})
+		s := newInputs(t, "a: b: c: idle:", numbers{"a:": 9000, "b:": 9000, "c:": 9000}, numbers{"a:": 10, "b:": 30, "c:": 20})
 		s.Map.Balance.Mode = ring.BalanceOn
 		c.alter(&s)
 		var r Review
@@ -235,7 +235,7 @@ func TestBusyRulesAreParted(t *testing.T) {
 func TestShiftingLoadPartsNoRules(t *testing.T) {
 	var r Review
 	for i := range 100 {
-		s := newSurvey(t, "a: b: c:", numbers{"a:": 9000, []string{"b:", "c:"}[i%2]: 9000}, nil)
+		s := newInputs(t, "a: b: c:", numbers{"a:": 9000, []string{"b:", "c:"}[i%2]: 9000}, nil)
 		s.Map.Balance.Mode = ring.BalanceOn
 		r.watch(s, 12*time.Second)
 		if _, moved := r.Part(s); len(moved) > 0 {
@@ -244,14 +244,14 @@ func TestShiftingLoadPartsNoRules(t *testing.T) {
 	}
 }
 
-func TestPartedRuleWithoutRoomReturnsAndRests(t *testing.T) {
-	s := newSurvey(t, "a:! b:!", numbers{"a:": 9000, "b:": 9000}, nil)
+func TestPartedRuleWithoutCapacityReturnsAndCoolsDown(t *testing.T) {
+	s := newInputs(t, "a:! b:!", numbers{"a:": 9000, "b:": 9000}, nil)
 	s.Map.Balance.Mode = ring.BalanceOn
 	var r Review
 	r.watch(s, time.Minute)
 	parted, first := r.Part(s)
 	stuck := s
-	stuck.Map.Resize, stuck.LacksRoom = ring.Resize{Partitions: 6, From: 6, Epoch: 1, Rules: parted}, true
+	stuck.Map.Resize, stuck.LacksCapacity = ring.Resize{Partitions: 6, From: 6, Epoch: 1, Rules: parted}, true
 	r.watch(stuck, time.Second)
 	if placed, _ := stuck.Place(s.Map.Rules); placed != s.Map.Layout.Rules {
 		t.Errorf("the paused change has the goal %v", partitionsOf(placed))

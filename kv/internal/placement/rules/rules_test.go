@@ -27,10 +27,10 @@ func parse(t *testing.T, text string) ring.Rules {
 
 type numbers = map[string]uint64
 
-// newSurvey describes six nodes that hold 1,000 bytes each, and six partitions with three replicas. The rules are in force
+// newInputs describes six nodes that hold 1,000 bytes each, and six partitions with three replicas. The rules are in force
 // in partition 0. The size of the empty prefix stands for all other keys.
-func newSurvey(t *testing.T, rules string, calls, sizes numbers) Survey {
-	s := Survey{Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{}, BusyCalls: 100}
+func newInputs(t *testing.T, rules string, calls, sizes numbers) Inputs {
+	s := Inputs{Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{}, BusyCalls: 100}
 	s.Map.Rules = parse(t, rules)
 	s.Map.Layout = ring.Layout{Count: 6, Rules: s.Map.Rules}
 	for id := range ring.NodeID(6) {
@@ -54,7 +54,7 @@ func newSurvey(t *testing.T, rules string, calls, sizes numbers) Survey {
 	return s
 }
 
-func choose(s Survey) ring.Rules {
+func choose(s Inputs) ring.Rules {
 	chosen, _ := s.Choose(s.Candidates(s.Map.Rules), nil)
 	return chosen
 }
@@ -94,9 +94,9 @@ func TestChoose(t *testing.T) {
 		{"but the same size gets no new rule", "", numbers{"a:": 900}, numbers{"a:": 850}, ""},
 		{"the rule that fills a node goes", "a: b:", nil, numbers{"a:": 800, "b:": 150}, "b:"},
 		{"an operator's rule stays on a full node", "a:!", nil, numbers{"a:": 1200}, "a:!"},
-		{"a full cache has room for a small queue", "", numbers{"a:": 900}, numbers{"a:": 10, "": 1900}, "a:"},
+		{"a full cache has capacity for a small queue", "", numbers{"a:": 900}, numbers{"a:": 10, "": 1900}, "a:"},
 	} {
-		s := newSurvey(t, c.before, c.calls, c.sizes)
+		s := newInputs(t, c.before, c.calls, c.sizes)
 		got := choose(s)
 		if got != parse(t, c.want) {
 			t.Errorf("%s: got %v, want %q", c.name, got, c.want)
@@ -111,7 +111,7 @@ func TestChoose(t *testing.T) {
 
 func TestQueuesThatShareAConnectionGetOneRule(t *testing.T) {
 	for settled, want := range map[bool]string{false: "q:a: q:b: r:", true: "q: r:"} {
-		s := newSurvey(t, "q:a: q:b: r:", numbers{"q:a:": 900, "q:b:": 900, "r:": 900}, numbers{"q:": 0})
+		s := newInputs(t, "q:a: q:b: r:", numbers{"q:a:": 900, "q:b:": 900, "r:": 900}, numbers{"q:": 0})
 		s.Spanning, s.Settled = s.Rates, settled
 		if got := choose(s); got != parse(t, want) {
 			t.Errorf("settled %v: got %v, want %q", settled, got, want)
@@ -120,7 +120,7 @@ func TestQueuesThatShareAConnectionGetOneRule(t *testing.T) {
 }
 
 func TestBurstOrUnknownSizeGetsNoRule(t *testing.T) {
-	s := newSurvey(t, "", numbers{"burst:": 9000, "unknown:": 900}, nil)
+	s := newInputs(t, "", numbers{"burst:": 9000, "unknown:": 900}, nil)
 	s.Rates[0].Before = 0
 	delete(s.Sizes, "unknown:")
 	if got := choose(s); got.Len() > 0 {
@@ -134,7 +134,7 @@ func TestOnlyAMuchBusierPrefixDisplacesARule(t *testing.T) {
 		all += fmt.Sprintf("q%d: ", i)
 	}
 	for calls, want := range map[uint64]bool{displacingFactor*MinCalls - 1: false, displacingFactor * MinCalls: true} {
-		s := newSurvey(t, all, numbers{"new:": calls, "q9:": 10}, nil)
+		s := newInputs(t, all, numbers{"new:": calls, "q9:": 10}, nil)
 		got := choose(s)
 		_, added := got.Find("new:")
 		if _, kept := got.Find("q9:"); added != want || !kept {
@@ -146,22 +146,22 @@ func TestOnlyAMuchBusierPrefixDisplacesARule(t *testing.T) {
 func TestPlace(t *testing.T) {
 	for _, c := range []struct {
 		name, before, wanted string
-		alter                func(*Survey)
+		alter                func(*Inputs)
 		want                 []int // the partitions, in the order of the prefixes
 		shortages            int
 	}{
-		{"busy rules share no node", "", "a: b:", func(*Survey) {}, []int{3, 0}, 0},
-		{"a rule keeps its partition", "a:", "a: b:", func(*Survey) {}, []int{0, 3}, 0},
-		{"the master leads the first rule", "", "a:", func(s *Survey) { s.Map.SentinelMaster = 5 }, []int{4}, 0},
-		{"a small node is avoided", "", "a:", func(s *Survey) { s.Capacity[2] = 300 }, []int{2}, 0},
-		{"a large partition is avoided", "", "a:", func(s *Survey) { s.Partitions[0].Unruled, s.Bytes = 500, 900 }, []int{3}, 0},
-		{"one partition needs no rules", "a:", "a:", func(s *Survey) { s.Owners = s.Owners[:1] }, nil, 0},
-		{"an operator's new rule waits for room", "", "a:!", func(s *Survey) { s.Bytes = 1700 }, nil, 1},
-		{"growth keeps an operator's rule", "", "a:!", func(s *Survey) { s.Bytes, s.Map.Layout.Count = 1700, 1 }, []int{0}, 1},
-		{"growth drops an automatic rule", "", "a:", func(s *Survey) { s.Bytes, s.Map.Layout.Count = 1700, 1 }, nil, 1},
-		{"a rule blocks healing on a small node", "a:", "a:", func(s *Survey) { s.Owners[0][2], s.Capacity[4] = 4, 350 }, nil, 1},
+		{"busy rules share no node", "", "a: b:", func(*Inputs) {}, []int{3, 0}, 0},
+		{"a rule keeps its partition", "a:", "a: b:", func(*Inputs) {}, []int{0, 3}, 0},
+		{"the master leads the first rule", "", "a:", func(s *Inputs) { s.Map.SentinelMaster = 5 }, []int{4}, 0},
+		{"a small node is avoided", "", "a:", func(s *Inputs) { s.Capacity[2] = 300 }, []int{2}, 0},
+		{"a large partition is avoided", "", "a:", func(s *Inputs) { s.Partitions[0].Unruled, s.Bytes = 500, 900 }, []int{3}, 0},
+		{"one partition needs no rules", "a:", "a:", func(s *Inputs) { s.Owners = s.Owners[:1] }, nil, 0},
+		{"an operator's new rule waits for capacity", "", "a:!", func(s *Inputs) { s.Bytes = 1700 }, nil, 1},
+		{"growth keeps an operator's rule", "", "a:!", func(s *Inputs) { s.Bytes, s.Map.Layout.Count = 1700, 1 }, []int{0}, 1},
+		{"growth drops an automatic rule", "", "a:", func(s *Inputs) { s.Bytes, s.Map.Layout.Count = 1700, 1 }, nil, 1},
+		{"a rule blocks healing on a small node", "a:", "a:", func(s *Inputs) { s.Owners[0][2], s.Capacity[4] = 4, 350 }, nil, 1},
 	} {
-		s := newSurvey(t, c.before, numbers{"a:": 500, "b:": 900}, numbers{"a:": 400})
+		s := newInputs(t, c.before, numbers{"a:": 500, "b:": 900}, numbers{"a:": 400})
 		c.alter(&s)
 		placed, shortages := s.Place(parse(t, c.wanted))
 		got := partitionsOf(placed)
@@ -185,7 +185,7 @@ func TestPlaceGroup(t *testing.T) {
 		{"the sum does not fit", ring.Layout{Count: 6, Rules: apart}, 850, []int{0, 3}, 3},
 		{"growth keeps it together anyway", ring.Layout{Count: 1}, 850, []int{0, 0, 0}, 3},
 	} {
-		s := newSurvey(t, "a:! b:! c:!", nil, numbers{"a:": 100, "b:": c.bytes})
+		s := newInputs(t, "a:! b:! c:!", nil, numbers{"a:": 100, "b:": c.bytes})
 		s.Map.RuleGroups, s.Map.Layout = group(t, "a: b: c:"), c.layout
 		placed, shortages := s.Place(s.Map.Rules)
 		if got := partitionsOf(placed); !slices.Equal(got, c.want) || len(shortages) != c.shortages {
@@ -196,7 +196,7 @@ func TestPlaceGroup(t *testing.T) {
 
 func TestEvictingCacheDisplacesNoQueue(t *testing.T) {
 	for _, count := range []int{6, 1} { // the second cluster is growing
-		s := newSurvey(t, "q:", nil, numbers{"q:": 200, "": 1560})
+		s := newInputs(t, "q:", nil, numbers{"q:": 200, "": 1560})
 		cache := uint64(1560 / count)
 		s.Partitions = slices.Repeat([]Partition{{Unruled: cache, Evictable: cache}}, count)
 		if count == 1 {
@@ -209,7 +209,7 @@ func TestEvictingCacheDisplacesNoQueue(t *testing.T) {
 }
 
 func TestRulesGetTheirOwnPartitions(t *testing.T) {
-	s := newSurvey(t, "", numbers{"a:": 90_000}, nil)
+	s := newInputs(t, "", numbers{"a:": 90_000}, nil)
 	placed, _ := s.Place(parse(t, "a: b: c: d: e: f:"))
 	if got := slices.Sorted(slices.Values(partitionsOf(placed))); !slices.Equal(got, []int{0, 1, 2, 3, 4, 5}) {
 		t.Errorf("got the partitions %v", got)
@@ -217,7 +217,7 @@ func TestRulesGetTheirOwnPartitions(t *testing.T) {
 }
 
 func TestForbiddenPrefixGetsNoRule(t *testing.T) {
-	s := newSurvey(t, "", numbers{"a:": 900, "a:q:": 900, "b:": 900, "c:q:": 900}, nil)
+	s := newInputs(t, "", numbers{"a:": 900, "a:q:": 900, "b:": 900, "c:q:": 900}, nil)
 	s.Map.Bans = []ring.Ban{{Prefix: "a:"}, {Prefix: "b:cache:"}, {Prefix: "c:", Nested: true}}
 	if got := choose(s); got != parse(t, "a:q:") {
 		t.Errorf("got %v", got)

@@ -12,7 +12,7 @@ func TestRuleStaysIfItsKeysWouldFillANodeDuringAFailure(t *testing.T) {
 	for _, isDown := range []bool{false, true} {
 		owners := [][]ring.NodeID{{1}, {2}}
 		members := []ring.Member{{ID: 1}, {ID: 2}, {ID: 3, Down: isDown}}
-		s := Survey{
+		s := Inputs{
 			Map:    ring.Map{Members: members, Owners: owners, Layout: ring.Layout{Count: 2, Rules: wanted}},
 			Owners: owners, Bytes: 92, Sizes: map[string]related.Size{"q:": {Bytes: 92}},
 			Capacity: map[ring.NodeID]uint64{1: 100, 2: 40},

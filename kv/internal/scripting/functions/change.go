@@ -20,8 +20,8 @@ type Change struct {
 	// Repeatable lets a change add a library that exists with the same text, or delete a library that was deleted recently. A cluster
 	// client sends its change to every master, but the first of them changes the whole cluster.
 	Repeatable bool
-	// Room, unless zero, is the [Set.MemoryBytes] beyond which the change may not grow the libraries.
-	Room int64
+	// MemoryLimit, unless zero, is the [Set.MemoryBytes] beyond which the change may not grow the libraries.
+	MemoryLimit int64
 }
 
 // An Action is a subcommand. The numbers are part of the format of the log.
@@ -75,7 +75,7 @@ func (s *Set) Apply(c Change, register Registrar, w *reply.Writer) (next Set, er
 		if next, err = s.successor(slices.Clone(libraries), s.deleted); err != nil {
 			return Set{}, err
 		}
-		if err := s.checkRoom(&next, c.Room); err != nil {
+		if err := s.checkMemory(&next, c.MemoryLimit); err != nil {
 			return Set{}, err
 		}
 		if c.Action == Load {
@@ -89,17 +89,17 @@ func (s *Set) Apply(c Change, register Registrar, w *reply.Writer) (next Set, er
 	return next, err
 }
 
-// ErrNoRoom begins the error of a change that exceeds its [Change.Room].
-var ErrNoRoom = errors.New("OOM the libraries do not fit into memory, and were not changed")
+// ErrNoMemory begins the error of a change that exceeds its [Change.MemoryLimit].
+var ErrNoMemory = errors.New("OOM the libraries do not fit into memory, and were not changed")
 
-// checkRoom refuses a successor that is larger than both the set and the [Change.Room].
-func (s *Set) checkRoom(next *Set, room int64) error {
+// checkMemory refuses a successor that is larger than both the set and the [Change.MemoryLimit].
+func (s *Set) checkMemory(next *Set, limit int64) error {
 	needed := int64(next.MemoryBytes())
-	if room == 0 || needed <= max(room, int64(s.MemoryBytes())) {
+	if limit == 0 || needed <= max(limit, int64(s.MemoryBytes())) {
 		return nil
 	}
 	return fmt.Errorf("%w: they would take %d bytes in each partition, but a node has room for only %d; "+
-		"delete libraries or keys, or raise --max-memory or --memory-budget", ErrNoRoom, needed, room)
+		"delete libraries or keys, or raise --max-memory or --memory-budget", ErrNoMemory, needed, limit)
 }
 
 // successor returns the set that takes over the given libraries. It has the next version, unless no library has changed.

@@ -23,7 +23,7 @@ var ErrOtherBase = errors.New("functions: the difference applies to other librar
 // Encode returns the whole set.
 func (s *Set) Encode() []byte { return s.EncodeFor(&Set{}) }
 
-// EncodeFor returns the difference between the set and the set of a receiver. The difference from the zero value suits any receiver.
+// EncodeFor returns the difference between the set and the set of a receiver. Any receiver accepts the difference from the zero value.
 func (s *Set) EncodeFor(base *Set) []byte {
 	b := field.AppendNumber(nil, 1, s.version)
 	var entry []byte

@@ -84,8 +84,8 @@ func (s *Set) MemoryBytes() int { return memoryFactor * s.bytes }
 
 // Find returns the function with a name, whatever its case, and its library. The library is nil if there is no such function.
 func (s *Set) Find(name []byte) (*Library, lua.Function) {
-	var room [64]byte
-	lower := append(room[:0], name...)
+	var scratch [64]byte
+	lower := append(scratch[:0], name...)
 	for i, c := range lower {
 		if 'A' <= c && c <= 'Z' {
 			lower[i] += 'a' - 'A'

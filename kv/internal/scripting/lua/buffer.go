@@ -42,14 +42,14 @@ func enlarged[T any](m *Machine, s []T, capacity int) []T {
 type buffer struct {
 	m      *Machine
 	length int
-	// room is the capacity that was asked for. The actual capacity depends on the release of Go.
-	room int
-	// The bytes are in short while that has enough room, and then in long.
+	// capacity is what was asked for. The real capacity depends on the release of Go.
+	capacity int
+	// The bytes are in short while that is long enough, and then in long.
 	short [shortStringBytes]byte
 	long  strings.Builder
 }
 
-func (b *buffer) isShort() bool { return b.room <= len(b.short) }
+func (b *buffer) isShort() bool { return b.capacity <= len(b.short) }
 
 func (b *buffer) add(s string) {
 	if s == "" && b.m.memory <= b.m.threshold {
@@ -81,7 +81,7 @@ func (b *buffer) addByte(c byte) {
 	b.put(c)
 }
 
-// put appends a byte for which [buffer.grow] has made room.
+// put appends a byte for which [buffer.grow] has reserved space.
 func (b *buffer) put(c byte) {
 	if b.isShort() {
 		b.short[b.length] = c
@@ -91,26 +91,26 @@ func (b *buffer) put(c byte) {
 	b.length++
 }
 
-// grow charges for n more bytes and makes room for them.
+// grow charges for n more bytes and reserves space for them.
 func (b *buffer) grow(n int) {
 	b.m.allocate(n)
-	if b.length+n > b.room {
+	if b.length+n > b.capacity {
 		b.enlarge(max(2*b.length+n, 16))
 	}
 }
 
-func (b *buffer) enlarge(room int) {
+func (b *buffer) enlarge(capacity int) {
 	switch {
 	case !b.isShort():
 		old := b.long.String()
 		b.long.Reset()
-		b.long.Grow(room)
+		b.long.Grow(capacity)
 		b.m.write(&b.long, old)
-	case room > len(b.short):
-		b.long.Grow(room)
+	case capacity > len(b.short):
+		b.long.Grow(capacity)
 		b.long.Write(b.short[:b.length])
 	}
-	b.room = room
+	b.capacity = capacity
 }
 
 // String returns the bytes that have been added.

@@ -113,7 +113,7 @@ const (
 	opIndex                    // R[a] = X[b][X[c]]
 	opSetIndex                 // X[a][X[b]] = X[c]
 	opMethod                   // R[a], R[a+1] = X[b][X[c]], X[b]
-	opTable                    // R[a] = a table with room for b items and c entries
+	opTable                    // R[a] = a table with capacity for b items and c entries
 	opItems                    // the b registers after R[a] become its items, after the first c
 	opClosure                  // R[a] = a closure of function b
 	opClose                    // the scope of the registers from R[a] ends

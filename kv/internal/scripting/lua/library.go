@@ -64,7 +64,7 @@ func librariesOf(edition Edition) *table {
 }
 
 func newLibrary(members []member) *table {
-	t := &table{readonly: true, room: int32(len(members))}
+	t := &table{readonly: true, charged: int32(len(members))}
 	t.indexed = len(members) > linearEntries
 	for _, member := range members {
 		e := entry{constant(member.name), value{p: member.value}}

@@ -36,7 +36,7 @@ type account struct {
 	kept int
 	// longestBytes is the length of the longest string from the host: see long.go.
 	longestBytes int
-	// arrayBytes is the room that the longest array from the host has added to the limit: see long.go.
+	// arrayBytes is the amount that the longest array from the host has added to the limit: see long.go.
 	arrayBytes int
 
 	measurements uint32
@@ -235,7 +235,7 @@ func (w *measurement) visitContent(object any) {
 	w.step(objectSteps)
 	switch p := object.(type) {
 	case *table:
-		w.bytes += tableBytes + len(p.array)*valueBytes + int(p.room)*entryBytes
+		w.bytes += tableBytes + len(p.array)*valueBytes + int(p.charged)*entryBytes
 		if p.indexed {
 			w.bytes += len(p.entries) * indexBytes
 		}

@@ -226,8 +226,8 @@ func (u *unpacker) unpack(depth int) value {
 	return value{}
 }
 
-// announcedRoom limits how many elements are allocated on the basis of a length header, before they have been read.
-const announcedRoom = 16
+// maxPreallocated limits how many elements are allocated on the basis of a length header, before they have been read.
+const maxPreallocated = 16
 
 func (u *unpacker) items(count uint64, depth int) value {
 	t := u.m.newTable(0, 0)
@@ -238,7 +238,7 @@ func (u *unpacker) items(count uint64, depth int) value {
 }
 
 func (u *unpacker) entries(count uint64, depth int) value {
-	t := u.m.newTable(0, int(min(count, announcedRoom)))
+	t := u.m.newTable(0, int(min(count, maxPreallocated)))
 	for range count {
 		key := u.unpack(depth + 1)
 		u.m.set(t, key, u.unpack(depth+1))

@@ -234,8 +234,8 @@ func (m *Machine) concat(first, last int) value {
 // An appendBuffer holds a long result of a concatenation. If a later one begins with that string, it is extended in
 // place. Otherwise a loop with s = s .. x would take time in proportion to the square of #s.
 type appendBuffer struct {
-	text strings.Builder
-	room int // the capacity that has been charged
+	text     strings.Builder
+	capacity int // the capacity that has been charged
 }
 
 // maxAppendable limits the number of such buffers in a run.
@@ -272,16 +272,16 @@ func (m *Machine) joinLong(in block, texts []string, length int) value {
 	if continues {
 		delete(m.appendable, in)
 	}
-	if continues && length <= b.room {
+	if continues && length <= b.capacity {
 		texts = texts[1:]
 	} else {
-		b = &appendBuffer{room: length}
+		b = &appendBuffer{capacity: length}
 		if continues {
-			b.room += min(length/2, (m.threshold-m.memory)/8, m.maxMemory()-length)
+			b.capacity += min(length/2, (m.threshold-m.memory)/8, m.maxMemory()-length)
 		}
-		m.allocate(b.room)
-		b.text.Grow(b.room)
-		in = m.newBlock(b.room)
+		m.allocate(b.capacity)
+		b.text.Grow(b.capacity)
+		in = m.newBlock(b.capacity)
 	}
 	for _, s := range texts {
 		m.write(&b.text, s)
@@ -290,7 +290,7 @@ func (m *Machine) joinLong(in block, texts []string, length int) value {
 	switch {
 	case m.edition == FirstEdition: // only the very last result can be extended
 		clear(m.appendable)
-		in = m.newBlock(b.room)
+		in = m.newBlock(b.capacity)
 	case len(m.appendable) == maxAppendable:
 		clear(m.appendable)
 	}

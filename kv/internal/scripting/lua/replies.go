@@ -84,7 +84,7 @@ func parseReplyInteger(text []byte) (n int64, err error) {
 	return n, nil
 }
 
-// maxReplyDepth leaves room for the array of EXEC within what readers of replies accept.
+// maxReplyDepth leaves a level for the array of EXEC within what readers of replies accept.
 const maxReplyDepth = reply.MaxDepth - 2
 
 // headerBytes is charged for each element of a reply, in addition to its text.

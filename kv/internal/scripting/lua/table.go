@@ -9,8 +9,8 @@ type table struct {
 	entries []entry
 	index   *index // nil up to searchedEntries
 	meta    *table
-	// room is the capacity of entries that has been charged.
-	room     int32
+	// charged is the capacity of entries that counts against the memory limit.
+	charged  int32
 	mark     uint32 // see [measurement]
 	readonly bool
 	// indexed is set once the table is charged for an index, which may be long before it needs one.
@@ -41,7 +41,7 @@ const (
 func (m *Machine) newTable(items, entries int) *table {
 	m.allocate(tableBytes)
 	t := m.emptyTable()
-	t.room = int32(entries)
+	t.charged = int32(entries)
 	if items > 0 {
 		m.allocateEach(items, valueBytes)
 		t.array = resized(t.array, items)
@@ -193,8 +193,8 @@ func (m *Machine) growArray(t *table, size int) {
 }
 
 func (m *Machine) insert(t *table, key, v value) {
-	if len(t.entries) == int(t.room) {
-		m.makeRoom(t)
+	if len(t.entries) == int(t.charged) {
+		m.growEntries(t)
 	}
 	t.entries = append(t.entries, entry{key, v})
 	switch {
@@ -207,8 +207,8 @@ func (m *Machine) insert(t *table, key, v value) {
 	}
 }
 
-// makeRoom drops the removed entries if they are the majority, and otherwise doubles the capacity.
-func (m *Machine) makeRoom(t *table) {
+// growEntries drops the removed entries if they are the majority, and otherwise doubles the capacity.
+func (m *Machine) growEntries(t *table) {
 	live := 0
 	for i := range t.entries {
 		m.step(1)
@@ -217,12 +217,12 @@ func (m *Machine) makeRoom(t *table) {
 		}
 	}
 	if 2*live >= len(t.entries) {
-		room := max(2*len(t.entries), 2)
-		m.allocateEach(room-int(t.room), entryBytes)
-		if room > cap(t.entries) {
-			t.entries = enlarged(m, t.entries, room)
+		capacity := max(2*len(t.entries), 2)
+		m.allocateEach(capacity-int(t.charged), entryBytes)
+		if capacity > cap(t.entries) {
+			t.entries = enlarged(m, t.entries, capacity)
 		}
-		t.room = int32(room)
+		t.charged = int32(capacity)
 		return
 	}
 	kept := t.entries[:0]

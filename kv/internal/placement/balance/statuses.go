@@ -10,8 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Survey combines the statuses of the members of m. The argument goal is the target placement of m.
-func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluster {
+// NewCluster combines the statuses of the members of m. The argument goal is the target placement of m.
+func NewCluster(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluster {
 	c := Cluster{Map: m, Evicts: Evicts(m, statusOf)}
 	isPaused := slices.ContainsFunc(m.Members, func(member ring.Member) bool {
 		return statusOf(member.ID).Coordinator.LacksRoomFor == m.Resize.Epoch
@@ -71,7 +71,7 @@ func Survey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Cluste
 
 // Predict returns m and its goal with the replicas that automatic balancing would move or redirect next.
 func Predict(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, ring.Map) {
-	return replan(m, goal, func(m, goal ring.Map) Cluster { return Survey(m, goal, statusOf) })
+	return replan(m, goal, func(m, goal ring.Map) Cluster { return NewCluster(m, goal, statusOf) })
 }
 
 // PredictAfterMoves is [Predict] for a map whose owners are assumed to have changed since the statuses were sent. The partitions
@@ -82,7 +82,7 @@ func PredictAfterMoves(m, goal ring.Map, weights []Weight, statusOf func(ring.No
 		return !serves(member, statusOf(id))
 	}
 	return replan(m, goal, func(m, goal ring.Map) Cluster {
-		c := Survey(m, goal, statusOf)
+		c := NewCluster(m, goal, statusOf)
 		for p := range c.Partitions {
 			partition := &c.Partitions[p]
 			partition.Bytes, partition.Healthy = weights[p].Memory, !slices.ContainsFunc(partition.Holders, isFailing)
@@ -92,10 +92,10 @@ func PredictAfterMoves(m, goal ring.Map, weights []Weight, statusOf func(ring.No
 }
 
 // replan returns m and its goal after a few plans for replicas.
-func replan(m, goal ring.Map, survey func(m, goal ring.Map) Cluster) (ring.Map, ring.Map) {
+func replan(m, goal ring.Map, describe func(m, goal ring.Map) Cluster) (ring.Map, ring.Map) {
 	const maxPlans = 4
 	for plans := 0; plans < maxPlans && m.Balance.Mode == ring.BalanceOn; plans++ {
-		changes := planReplicas(survey(m, goal))
+		changes := planReplicas(describe(m, goal))
 		if len(changes) == 0 {
 			break
 		}
@@ -111,7 +111,7 @@ func replan(m, goal ring.Map, survey func(m, goal ring.Map) Cluster) (ring.Map, 
 
 // Capacity returns how many bytes of memory a node's keys can take within its memory limit and its disk, or zero if there is no
 // limit. The argument largest is the size of the largest replica that the node may get. That replica takes disk space twice, because
-// it writes a new snapshot before it removes the last. The reported room already allows for the node's present replicas.
+// it writes a new snapshot before it removes the last. The reported usable space already allows for the node's present replicas.
 func Capacity(s wire.NodeStatus, largest uint64) uint64 {
 	var present uint64
 	for i := range s.Replicas {

@@ -9,8 +9,8 @@ const (
 	OptionalShare = 0.9
 	// HealingShare limits automatic moves while a node is dead.
 	HealingShare = 0.85
-	// EvictingShare limits the moves to a node that then evicts keys. Eviction keeps a node just below its limit, and makes
-	// room in advance only for a larger replica.
+	// EvictingShare limits the moves to a node that then evicts keys. Eviction keeps a node just below its limit, and frees
+	// memory in advance only for a larger replica.
 	EvictingShare = 1.15
 )
 
@@ -22,36 +22,36 @@ func (c Cluster) ceiling() int64 {
 	return OptionalShare * whole
 }
 
-// A room holds the bytes of each node, and decides whether another replica fits.
-type room struct {
+// An occupancy holds the bytes of each node, and decides whether another replica fits.
+type occupancy struct {
 	cluster            Cluster
 	ceiling            int64
 	total, unevictable []int64
 }
 
-func (c Cluster) room() room {
-	return room{cluster: c, ceiling: c.ceiling(), total: c.sums(c.bytes), unevictable: c.sums(c.unevictable)}
+func (c Cluster) occupancy() occupancy {
+	return occupancy{cluster: c, ceiling: c.ceiling(), total: c.sums(c.bytes), unevictable: c.sums(c.unevictable)}
 }
 
-// fits reports whether a node has room for a replica of partition p.
-func (r room) fits(p, node int) bool {
+// fits reports whether a node has capacity for a replica of partition p.
+func (r occupancy) fits(p, node int) bool {
 	c, n := r.cluster, r.cluster.Nodes[node]
 	if c.holds(node, p) {
 		return true
 	}
-	makesRoom := c.Evicts && !n.LimitedByDisk && n.share(r.unevictable[node]+c.bytes(p)) < EvictingShare*whole
-	hasRoom := makesRoom || n.load(r.total[node]+c.bytes(p)) < OptionalShare*whole
-	return hasRoom && n.load(r.unevictable[node]+c.unevictable(p)) < r.ceiling
+	evictsForIt := c.Evicts && !n.LimitedByDisk && n.share(r.unevictable[node]+c.bytes(p)) < EvictingShare*whole
+	hasCapacity := evictsForIt || n.load(r.total[node]+c.bytes(p)) < OptionalShare*whole
+	return hasCapacity && n.load(r.unevictable[node]+c.unevictable(p)) < r.ceiling
 }
 
-func (r room) add(p, node int, sign int64) {
+func (r occupancy) add(p, node int, sign int64) {
 	r.total[node] += sign * r.cluster.bytes(p)
 	r.unevictable[node] += sign * r.cluster.unevictable(p)
 }
 
-// hasOrder reports whether the moves can be made one after another. A replica arrives before it frees its old room, so two nearly
+// hasOrder reports whether the moves can be made one after another. A replica arrives before it frees its old place, so two nearly
 // full nodes cannot exchange replicas.
-func (r room) hasOrder(moves []move) bool {
+func (r occupancy) hasOrder(moves []move) bool {
 	r.total, r.unevictable = slices.Clone(r.total), slices.Clone(r.unevictable)
 	for _, m := range moves {
 		if !r.cluster.holds(m.node, m.partition) {

@@ -16,8 +16,8 @@ import (
 // them pass, and the coordinator checks what each move adds to each node, based on the nodes' statuses.
 
 const (
-	// surveyInterval is how old the statuses may get while moves add little.
-	surveyInterval = 250 * time.Millisecond
+	// statusInterval is how old the statuses may get while moves add little.
+	statusInterval = 250 * time.Millisecond
 	// Moves may take a node above its memory limit by 1/overshootPart of the limit.
 	overshootPart = 10
 	// A node needs a long value twice while it moves between two of its partitions. The copy may take 1/copyPart of the limit.
@@ -30,19 +30,19 @@ const (
 	recordBytes = 100
 )
 
-// noRoom is the error of a move for which a node lacks memory or disk space.
-type noRoom string
+// capacityError is the error of a move for which a node lacks memory or disk space.
+type capacityError string
 
-func (e noRoom) Error() string { return string(e) }
+func (e capacityError) Error() string { return string(e) }
 
-// A survey holds how much room the nodes have for a change of the partition count.
-type survey struct {
-	nodes   map[ring.NodeID]*nodeRoom // nil until the first request
+// capacities holds how much memory and disk space the nodes have for a change of the partition count.
+type capacities struct {
+	nodes   map[ring.NodeID]*nodeCapacity // nil until the first request
 	askedAt time.Duration
 }
 
-// A nodeRoom is the last status of a node, with what moves have added since. All sizes are in bytes.
-type nodeRoom struct {
+// A nodeCapacity is the last status of a node, with what moves have added since. All sizes are in bytes.
+type nodeCapacity struct {
 	limit, used int // zero if the node has no memory limit, or has not answered
 	spare       int // see [wire.DiskStatus.Spare]; zero if it does not limit rounds
 	sinceAsked  int // what moves have added since the last request, which its answer may lack
@@ -50,20 +50,20 @@ type nodeRoom struct {
 }
 
 // update asks the members for their status if that is due. It reports whether they have been asked before.
-func (s *survey) update(ctx actors.Context, m ring.Map) (askedBefore bool) {
+func (s *capacities) update(ctx actors.Context, m ring.Map) (askedBefore bool) {
 	askedBefore = s.nodes != nil
 	hasGrown := func(member ring.Member) bool {
 		n := s.nodes[member.ID]
 		return n == nil || (n.limit > 0 && n.sinceAsked > n.limit/limitPart)
 	}
-	if ctx.Now()-s.askedAt < surveyInterval && !slices.ContainsFunc(m.Members, hasGrown) {
+	if ctx.Now()-s.askedAt < statusInterval && !slices.ContainsFunc(m.Members, hasGrown) {
 		return askedBefore
 	}
-	nodes := make(map[ring.NodeID]*nodeRoom, len(m.Members))
+	nodes := make(map[ring.NodeID]*nodeCapacity, len(m.Members))
 	for _, member := range m.Members {
 		n := s.nodes[member.ID]
 		if n == nil || member.Failing() { // a node that is down or left behind must not block the others
-			n = &nodeRoom{}
+			n = &nodeCapacity{}
 		}
 		n.sinceAsked = 0
 		nodes[member.ID] = n
@@ -75,7 +75,7 @@ func (s *survey) update(ctx actors.Context, m ring.Map) (askedBefore bool) {
 	return askedBefore
 }
 
-func (s *survey) receive(from ring.NodeID, status wire.NodeStatus, now time.Duration) {
+func (s *capacities) receive(from ring.NodeID, status wire.NodeStatus, now time.Duration) {
 	n := s.nodes[from]
 	if n == nil || !status.Recovered {
 		return
@@ -87,8 +87,8 @@ func (s *survey) receive(from ring.NodeID, status wire.NodeStatus, now time.Dura
 	}
 }
 
-// roundBytes reduces the size of a round to what all nodes have room for.
-func (s *survey) roundBytes(bytes int) int {
+// roundBytes reduces the size of a round to what all nodes can take.
+func (s *capacities) roundBytes(bytes int) int {
 	for _, n := range s.nodes { // any order: the result is a minimum
 		if n.limit > 0 {
 			bytes = min(bytes, max(n.limit/limitPart, (n.limit-n.used)/unusedPart))
@@ -97,8 +97,8 @@ func (s *survey) roundBytes(bytes int) int {
 	return s.diskBytes(bytes)
 }
 
-// diskBytes reduces the size of a round to what all disks have room for.
-func (s *survey) diskBytes(bytes int) int {
+// diskBytes reduces the size of a round to what all disks can take.
+func (s *capacities) diskBytes(bytes int) int {
 	for _, n := range s.nodes { // any order: the result is a minimum
 		if n.spare > 0 {
 			bytes = min(bytes, n.spare/sparePart)
@@ -122,19 +122,19 @@ func gainsOf(m ring.Map, partitions []int) gains {
 }
 
 // check returns an error if the gains would take a node too far above its memory limit.
-func (s *survey) check(m ring.Map, g gains) error {
+func (s *capacities) check(m ring.Map, g gains) error {
 	for _, member := range m.Members {
 		n, gain := s.nodes[member.ID], g[member.ID]
 		if n != nil && n.limit > 0 && gain > 0 && n.used+gain > n.limit+n.limit/overshootPart {
-			return noRoom(fmt.Sprintf("node %d has reached its memory limit", member.ID))
+			return capacityError(fmt.Sprintf("node %d has reached its memory limit", member.ID))
 		}
 	}
 	return nil
 }
 
-// checkCopy is [survey.check] for a piece of a long value that the partition source holds. The argument copied is the
+// checkCopy is [capacities.check] for a piece of a long value that the partition source holds. The argument copied is the
 // length of all pieces so far.
-func (s *survey) checkCopy(m ring.Map, g gains, source, copied int) error {
+func (s *capacities) checkCopy(m ring.Map, g gains, source, copied int) error {
 	lasting := maps.Clone(g)
 	for _, id := range m.Holders(source) {
 		if n := s.nodes[id]; n != nil && copied <= n.limit/copyPart {
@@ -145,7 +145,7 @@ func (s *survey) checkCopy(m ring.Map, g gains, source, copied int) error {
 }
 
 // add records a move that has taken effect.
-func (s *survey) add(g gains) {
+func (s *capacities) add(g gains) {
 	for id, n := range s.nodes { // any order: the nodes are independent
 		n.used += g[id]
 		n.sinceAsked += g[id]

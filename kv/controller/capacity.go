@@ -158,9 +158,9 @@ func (r *round) fullness(id ring.NodeID, more uint64) float64 {
 	return 0
 }
 
-// lacksRoom returns why a node has no room for a new replica of the group p, or "". The text holds no current
+// lacksCapacity returns why a node has no capacity for a new replica of the group p, or "". The text holds no current
 // sizes, so that it is the same for all partitions and rounds.
-func (r *round) lacksRoom(p int, id ring.NodeID) string {
+func (r *round) lacksCapacity(p int, id ring.NodeID) string {
 	if p == ring.Directory || r.m.Spare(p) { // these groups hold no keys
 		return ""
 	}
@@ -184,7 +184,7 @@ func (r *round) lacksRoom(p int, id ring.NodeID) string {
 		"raise the memory limit, add nodes, or delete keys", id, limit)
 }
 
-// yieldsToReplacement reports whether an optional replica of partition p would take the room that a node needs for the
+// yieldsToReplacement reports whether an optional replica of partition p would take the capacity that a node needs for the
 // replicas of its predecessor. Those may move later, for example after an election.
 func (r *round) yieldsToReplacement(p int, id ring.NodeID) bool {
 	awaitsReplicas := r.nodes[r.nodes[id].Replaces] != nil && len(r.ledger.awaited[id]) > 0
@@ -280,12 +280,12 @@ func refillBytes(m ring.Map, id ring.NodeID, status func(ring.NodeID) wire.NodeS
 	return uint64(refillShare * float64(held))
 }
 
-// outgrown reports whether a node that receives a replica of the group p has run out of room since the move began.
+// outgrown reports whether a node that receives a replica of the group p has run out of capacity since the move began.
 func (r *round) outgrown(p int, id ring.NodeID) bool {
 	if p == ring.Directory || r.m.Spare(p) {
 		return false
 	}
-	if r.load(id) > balance.OptionalShare && r.keepsRoom(p, id) { // the margin keeps a little growth from wasting a transfer
+	if r.load(id) > balance.OptionalShare && r.keepsHeadroom(p, id) { // the margin keeps a little growth from wasting a transfer
 		return true
 	}
 	memoryFull, disk := r.fullness(id, 0) >= 1 && !r.evictsFor(id), r.nodes[id].status.Disk.State
@@ -311,7 +311,7 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 	replicas := balance.ReplicaWeights(m, answer)
 	weights := balance.PartitionWeights(m, replicas, answer)
 	anyFull := slices.ContainsFunc(m.Members, func(member ring.Member) bool { return stopsWrites(member, answers[member.ID]) })
-	makesRoom := balance.Evicts(m, answer)
+	evictsForIt := balance.Evicts(m, answer)
 	for _, member := range m.Members {
 		s, status := Shortage{Node: member.ID}, answers[member.ID]
 		var holds, needs balance.Weight
@@ -325,7 +325,7 @@ func Shortages(m, goal ring.Map, answers map[ring.NodeID]wire.NodeStatus) (list 
 			}
 		}
 		condition := ""
-		if makesRoom {
+		if evictsForIt {
 			needs.Memory -= min(needs.Memory, needs.Evictable)
 			condition = " for data that cannot be evicted"
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A Survey is what the nodes report about prefixes, and about their own room.
-type Survey struct {
+// Inputs holds what the nodes report about prefixes, and about their own capacity.
+type Inputs struct {
 	Map ring.Map
 	// Owners is the target placement of the partitions that the cluster has, or is changing to.
 	Owners [][]ring.NodeID
@@ -36,8 +36,8 @@ type Survey struct {
 	Supported bool
 	// HashingClients lists the nodes whose data is used by Go clients that know no rules.
 	HashingClients []ring.NodeID
-	// LacksRoom reports that the running change is paused for lack of memory or disk space.
-	LacksRoom bool
+	// LacksCapacity reports that the running change is paused for lack of memory or disk space.
+	LacksCapacity bool
 	// Settled means that the layout is older than the calls in Spanning. Only the controller knows that, and sets it.
 	Settled bool
 	// Scanned reports that a cluster client is scanning some node's keys.
@@ -57,13 +57,13 @@ type Partition struct {
 	Evictable uint64
 }
 
-// NewSurvey combines the statuses of the members of m. The argument goal is the target placement of m.
-func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Survey {
+// NewInputs combines the statuses of the members of m. The argument goal is the target placement of m.
+func NewInputs(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Inputs {
 	count := m.Partitions()
 	if m.Resizing() && m.Resize.Partitions <= len(m.Owners) {
 		count = m.Resize.Partitions
 	}
-	s := Survey{
+	s := Inputs{
 		Map: m, Owners: goal.Owners[:count], Supported: true,
 		Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{},
 	}
@@ -101,7 +101,7 @@ func NewSurvey(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Sur
 		if p == 0 && leader.Raft.Role == raft.Leader {
 			coordinator := statusOf(ring.NodeID(leader.Raft.Leader)).Coordinator
 			s.Spanning = related.DecodeReport(coordinator.Report).Rates
-			s.LacksRoom = m.Resizing() && coordinator.LacksRoomFor != 0 && coordinator.LacksRoomFor == m.Resize.Epoch
+			s.LacksCapacity = m.Resizing() && coordinator.LacksRoomFor != 0 && coordinator.LacksRoomFor == m.Resize.Epoch
 		}
 	}
 	s.Rates = sumByPrefix(append(rates, s.Spanning...))
@@ -162,7 +162,7 @@ func sumByPrefix(rates []related.Rate) (sums []related.Rate) {
 }
 
 // Calls returns the calls per minute that a rule with this prefix keeps within one partition.
-func (s Survey) Calls(prefix string) uint64 { return sumWithin(s.Rates, prefix).Last }
+func (s Inputs) Calls(prefix string) uint64 { return sumWithin(s.Rates, prefix).Last }
 
 func sumWithin(rates []related.Rate, prefix string) (sum related.Rate) {
 	for _, rate := range rates {
@@ -174,7 +174,7 @@ func sumWithin(rates []related.Rate, prefix string) (sum related.Rate) {
 }
 
 // HasSizes reports whether all the given rules have been measured.
-func (s Survey) HasSizes(rules ring.Rules) bool {
+func (s Inputs) HasSizes(rules ring.Rules) bool {
 	for rule := range rules.All() {
 		if _, measured := s.Sizes[rule.Prefix]; !measured {
 			return false

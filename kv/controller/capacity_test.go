@@ -30,7 +30,7 @@ func (w *model) setSizes(size *uint64, limits map[ring.NodeID]uint64) {
 	}
 }
 
-func TestMovesWaitForRoom(t *testing.T) {
+func TestMovesWaitForCapacity(t *testing.T) {
 	const size = 1 << 20
 	factor := func(w *model, n int) {
 		w.command(directory.Command{Kind: directory.Configure, Settings: ring.Settings{Replicas: n}})
@@ -42,7 +42,7 @@ func TestMovesWaitForRoom(t *testing.T) {
 		limit  uint64 // in multiples of size; each of the four nodes starts with about 24 partitions
 		holds  int
 	}{
-		{"a join leaves room for writes", func(w *model) { w.join("") }, 5, 15, 13},
+		{"a join leaves capacity for writes", func(w *model) { w.join("") }, 5, 15, 13},
 		{"replacement", func(w *model) {
 			w.command(directory.Command{Kind: directory.Join, Member: ring.Member{Nonce: 5, Replaces: 4}})
 		}, 5, 15, 14},
@@ -192,7 +192,7 @@ func TestMoveIsCancelledWhenItsPartitionOutgrowsTheNode(t *testing.T) {
 	}
 }
 
-func TestLowerFactorDropsReplicasWithoutRoom(t *testing.T) {
+func TestLowerFactorDropsReplicasWithoutCapacity(t *testing.T) {
 	w := newModel(t, "", "", "")
 	w.setSizes(new(uint64(100)), map[ring.NodeID]uint64{4: 50})
 	w.join("")
@@ -235,7 +235,7 @@ func TestMovesWaitForDiskSpace(t *testing.T) {
 	}
 }
 
-// A policy that covers only a few keys cannot make room for the replicas of a removed node.
+// A policy that covers only a few keys cannot free enough memory for the replicas of a removed node.
 func TestRemovalCountsOnlyOnEvictableMemory(t *testing.T) {
 	for _, c := range []struct {
 		evictable uint64
@@ -265,7 +265,7 @@ func TestRemovalCountsOnlyOnEvictableMemory(t *testing.T) {
 }
 
 // The partitions of the replaced node have no leaders at first, so the exceptions could move before them.
-func TestSuccessorKeepsRoomForTheReplicasOfItsPredecessor(t *testing.T) {
+func TestSuccessorKeepsCapacityForTheReplicasOfItsPredecessor(t *testing.T) {
 	w := newFilledModel(t, "aaaa", 68) // each node holds 12 of the 16 partitions
 	inherited := w.m.PartitionsOf(4)
 	for _, p := range inherited {

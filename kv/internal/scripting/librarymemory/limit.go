@@ -1,6 +1,6 @@
-// Package libraryroom finds out how much memory the function libraries may take. Every partition holds all libraries, so one load
+// Package librarymemory finds out how much memory the function libraries may take. Every partition holds all libraries, so one load
 // grows a node once for each of its replicas, and no single leader can tell whether it fits.
-package libraryroom
+package librarymemory
 
 import (
 	"context"
@@ -25,9 +25,9 @@ type Nodes interface {
 	Status(context.Context, actors.NodeID) (wire.NodeStatus, error)
 }
 
-// Survey returns the memory that the libraries may take in each partition, for the Room of a change. It returns zero if nothing
+// Limit returns the memory that the libraries may take in each partition, for the MemoryLimit of a change. It returns zero if nothing
 // limits them. A node that is failing or does not answer sets no limit.
-func Survey(ctx context.Context, m ring.Map, nodes Nodes) (room int64) {
+func Limit(ctx context.Context, m ring.Map, nodes Nodes) (limit int64) {
 	if m.Level < store.LimitsLevel {
 		return 0
 	}
@@ -44,11 +44,11 @@ func Survey(ctx context.Context, m ring.Map, nodes Nodes) (room int64) {
 		}
 		available := availableBytes(status)
 		share := max((available-available/sparedPart)/replicas, 1)
-		if room == 0 || share < room {
-			room = share
+		if limit == 0 || share < limit {
+			limit = share
 		}
 	}
-	return room
+	return limit
 }
 
 // countReplicas counts the partitions that a node holds or is receiving, including those of a pending change of the partition count.
