@@ -1,5 +1,5 @@
 name: full-minority-disks
-claim: A faulty node whose disk stays full does not make the healthy majority refuse data for which it has room.
+claim: A faulty node whose disk stays full does not make the healthy majority refuse data for which it has space.
 duration: 17s
 cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
 init: true

@@ -1,5 +1,5 @@
 name: healing-zones
-claim: Healing leaves room for writes when nodes or a zone stay faulty beyond the grace period.
+claim: Healing leaves headroom for writes when nodes or a zone stay faulty beyond the grace period.
 duration: 46s
 cluster: {nodes: 5..9, partitions: 4..6, replication: 3, zones: 3..4, fill: 50..90}
 elastic: {start: members, grace: 8s}

@@ -1,5 +1,5 @@
 name: shrinking-zones
-claim: While nodes are lost, join and leave, automatic moves leave room for writes in a cluster that is mostly full.
+claim: While nodes are lost, join and leave, automatic moves leave headroom for writes in a cluster that is mostly full.
 duration: 25s
 cluster: {nodes: 5..7, partitions: 4..8, replication: 3, zones: 2..4, fill: 50..90}
 elastic: {start: members, grace: 4s, spare: 2}

@@ -87,7 +87,7 @@ func (w *World) encode(from, to actors.Ref, m actors.Message) []byte {
 	if w.config.Codec == nil {
 		panic(fmt.Sprintf("%v sends %T to %v in a world without codec", from, m, to))
 	}
-	b, err := w.config.Codec.Append(w.buffer.room(), m)
+	b, err := w.config.Codec.Append(w.buffer.spare(), m)
 	if err != nil {
 		panic(fmt.Sprintf("%v cannot send %T to %v: %v", from, m, to, err))
 	}

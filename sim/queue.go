@@ -178,7 +178,7 @@ func (t *table[T]) put(slot uint32) {
 	t.free = append(t.free, slot)
 }
 
-// A bytesArena allocates small slices from larger blocks. It suits packets, which are short and mostly short-lived.
+// A bytesArena allocates small slices from larger blocks. It is meant for packets, which are short and mostly short-lived.
 type bytesArena struct {
 	block []byte // the unused part of the current block
 }
@@ -188,15 +188,15 @@ const (
 	smallBytes = 1 << 10
 )
 
-// room returns an empty slice to append to. The caller must pass the result to keep before it calls room again.
-func (a *bytesArena) room() []byte {
+// spare returns an empty slice to append to. The caller must pass the result to keep before it calls spare again.
+func (a *bytesArena) spare() []byte {
 	if cap(a.block) < smallBytes {
 		a.block = make([]byte, 0, blockBytes)
 	}
 	return a.block
 }
 
-// keep reserves the bytes that were appended to the result of room, so that nothing else shares them.
+// keep reserves the bytes that were appended to the result of spare, so that nothing else shares them.
 func (a *bytesArena) keep(b []byte) []byte {
 	if len(b) <= cap(a.block) { // otherwise append has moved the bytes to a new allocation
 		a.block = a.block[len(b):len(b)]

@@ -81,7 +81,7 @@ func TestArena(t *testing.T) {
 	var a bytesArena
 	var copies [][]byte
 	for i := range 5000 {
-		copies = append(copies, a.keep(append(a.room(), make([]byte, i%(2*smallBytes))...)))
+		copies = append(copies, a.keep(append(a.spare(), make([]byte, i%(2*smallBytes))...)))
 	}
 	for i, c := range copies {
 		for j := range c {

@@ -203,7 +203,7 @@ func checkArchive(text, clusterText string) error {
 	case !selects(set.Selector, pod):
 		return fmt.Errorf("%v selects no pod", set.Selector.MatchLabels)
 	case limit.Value() <= followMemory:
-		return fmt.Errorf("the memory limit %v leaves no room beside the writer", limit)
+		return fmt.Errorf("the memory limit %v leaves no memory beside the writer", limit)
 	}
 	return nil
 }

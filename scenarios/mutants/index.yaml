@@ -599,7 +599,7 @@
   package: kv/internal/space
   checks: [TestFollowerReclaimsSpaceForACommandAboveItsCeiling]
 - id: HM13
-  bug: optional moves take the room that a successor needs for the replicas of its predecessor
+  bug: optional moves take the capacity that a successor needs for the replicas of its predecessor
   package: kv/controller
   checks: [TestSuccessorKeepsCapacityForTheReplicasOfItsPredecessor]
 - id: TN01
@@ -887,7 +887,7 @@
 
 # Memory limits for moves, waiter order, and the initial feature level
 - id: B01
-  bug: a replica moves to a node that has no room for it
+  bug: a replica moves to a node that has no capacity for it
   scenarios: [tight-memory]
   checks: [moves-fit-in-memory]
 - id: B02
@@ -1239,7 +1239,7 @@
   scenarios: [drills]
   checks: [waiters-keep-order]
 - id: H15
-  bug: a read fails because the other reads of its request have left no room
+  bug: a read fails because the other reads of its request have used up the reply limit
   scenarios: [drills]
   checks: [calls-are-tried-to-the-end]
 - id: H16
@@ -3028,7 +3028,7 @@
   package: kv/controller
   checks: [TestHealingLeavesHeadroom]
 - id: WH07
-  bug: rebalancing takes the room that a lost replica needs
+  bug: rebalancing takes the capacity that a lost replica needs
   package: kv/controller
   checks: [TestLostReplicaComesBeforeRebalancing]
 - id: WH08
@@ -3058,7 +3058,7 @@
   scenarios: [directory-zones]
   checks: [replicas-are-spread]
 - id: DZ05
-  bug: status predicts healing although there is no room
+  bug: status predicts healing although there is no capacity
   scenarios: [predicted-losses]
   checks: [status-is-true]
 - id: DZ06
@@ -3287,7 +3287,7 @@
   package: kv/store
   checks: [TestModel]
 - id: SM02
-  bug: a copy of a string shares the room into which both append
+  bug: a copy of a string shares the spare capacity into which both append
   package: kv/store
   checks: [TestModel]
 - id: SM03
@@ -3636,7 +3636,7 @@
   scenarios: [healing-zones]
   checks: [moves-leave-room]
 - id: MC02
-  bug: healing leaves no room on the disk
+  bug: healing leaves no headroom on the disk
   scenarios: [healing-volumes]
   checks: [moves-leave-room]
 - id: MC03
@@ -3782,7 +3782,7 @@
   checks: [libraries-linearizable]
   frontend: true
 - id: FU11
-  bug: the room for libraries ignores that every partition holds a copy
+  bug: the memory limit for libraries ignores that every partition holds a copy
   package: kv/server/resp
   checks: [TestLibrariesCannotStopWrites]
 - id: FU12

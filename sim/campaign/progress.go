@@ -78,10 +78,10 @@ const (
 // Bar formats the progress as one line of at most width characters: a bar, followed by as many facts as fit.
 func (p Progress) Bar(width int) string {
 	head := fmt.Sprintf("%3.0f%% ", 100*p.done())
-	room := width - len(head) - minBar
+	available := width - len(head) - minBar
 	var tail string
 	for _, word := range p.words() {
-		if len(tail)+len("  ")+len(word) > room {
+		if len(tail)+len("  ")+len(word) > available {
 			break
 		}
 		tail += "  " + word

@@ -675,7 +675,7 @@ func (s *consensusTest) expect(t *testing.T, name, want string) {
 }
 
 // quiesced sets up an idle replica with two entries, of which its snapshot covers the first, and returns its status.
-func atRest() (*consensusTest, raft.Status) {
+func settledReplica() (*consensusTest, raft.Status) {
 	s := newConsensusTest()
 	s.commitA()
 	s.syncAll(entry(2, 5, "bc"), 1, 2)
@@ -688,7 +688,7 @@ func atRest() (*consensusTest, raft.Status) {
 }
 
 func TestStatusMustBeTrue(t *testing.T) {
-	s, truth := atRest()
+	s, truth := settledReplica()
 	s.StatusReported(1, truth)
 	trailing := truth
 	trailing.First, trailing.LogBytes = 1, 3+2*raft.EntryOverhead // entries kept for a follower that lags slightly
@@ -706,7 +706,7 @@ func TestStatusMustBeTrue(t *testing.T) {
 		"weight":    func(r *raft.Status) { r.LogBytes++ },
 		"refused":   func(r *raft.Status) { r.Refused++ },
 	} {
-		s, stated := atRest()
+		s, stated := settledReplica()
 		lie(&stated)
 		s.StatusReported(1, stated)
 		if len(s.found) == 0 || s.found[0].Check != check.StatusTrue {
@@ -716,7 +716,7 @@ func TestStatusMustBeTrue(t *testing.T) {
 }
 
 func TestDiskUntouched(t *testing.T) {
-	s, _ := atRest()
+	s, _ := settledReplica()
 	if !s.DiskUntouched(1, 1) || s.DiskUntouched(1, 4) {
 		t.Error("1 is a member and sound, 4 is no member")
 	}

@@ -141,10 +141,10 @@ const (
 	// CountKept: the controller lowers the partition count only after an operator has left no more nodes than replicas.
 	CountKept = "partition-count-is-kept"
 	// ResizesEnd: after healing, the cluster reaches the partition count that was last requested, or an automatic count that
-	// suits its nodes, also while clients write keys in rising order.
+	// is right for its nodes, also while clients write keys in rising order.
 	//
 	// Within the time of [MovesEnd], the map and the logs have the partition count that was last requested, or an automatic
-	// count that suits the nodes.
+	// count that is right for the nodes.
 	ResizesEnd = "partition-changes-end"
 	// RulesFollowed: after healing, the keys of each prefix rule are in one partition, unless they might overfill a node.
 	//
@@ -490,10 +490,10 @@ const (
 	//
 	// Only removed entries leave a gap in it.
 	ArchivesContinue = "archives-continue"
-	// ArchivesSurviveOutages: while the nodes have room, an outage of the archive's follower leaves no gap, although every
+	// ArchivesSurviveOutages: while the nodes have space, an outage of the archive's follower leaves no gap, although every
 	// replica takes several snapshots.
 	//
-	// While the nodes have room, they keep the entries for a known archive whose follower is down.
+	// While the nodes have space, they keep the entries for a known archive whose follower is down.
 	ArchivesSurviveOutages = "archives-survive-outages"
 )
 
@@ -582,7 +582,7 @@ const (
 	//
 	// The controller reports the moves that are waiting for memory.
 	MovesFit = "moves-fit-in-memory"
-	// MovesLeaveRoom: automatic moves leave room for writes.
+	// MovesLeaveRoom: automatic moves leave headroom for writes.
 	//
 	// Healing and rebalancing fill no node beyond the documented share of its memory limit or disk space.
 	MovesLeaveRoom = "moves-leave-room"
@@ -689,7 +689,7 @@ const (
 	// MinorityContained: after 30 seconds, a faulty minority stops no more writes than a dead one.
 	//
 	// Once the disks or links of some servers have been faulty for 30 s, every kind of write succeeds in each partition whose
-	// other replicas are a majority and have room. A replica that was at its memory limit within the last 5 s has no room.
+	// other replicas are a majority and have capacity. A replica that was at its memory limit within the last 5 s has none.
 	MinorityContained = "minority-contained"
 )
 

@@ -51,9 +51,9 @@ func (d *protocolTest) say(m raft.Message) { d.MessageSent(1, m) }
 
 func (d *protocolTest) get(m raft.Message) { d.MessageReceived(1, m) }
 
-// restAfterLateEntries quiesces node 2 and delivers a late message of node 3, the previous leader. Node 2 then sends
+// quiesceAfterLateEntries quiesces node 2 and delivers a late message of node 3, the previous leader. Node 2 then sends
 // nothing for ten seconds, while packets arrive from its leader's node.
-func (d *protocolTest) restAfterLateEntries() {
+func (d *protocolTest) quiesceAfterLateEntries() {
 	d.get(quiesce)
 	d.say(acceptQuiesce)
 	d.get(raft.Message{Kind: raft.AppendEntries, From: 3, To: 2, Term: 4, Commit: 1})
@@ -443,14 +443,14 @@ var protocolCases = []struct {
 	}},
 	{check.SilenceEnds, false, func(d *protocolTest) { // it may ignore the entries of a removed node
 		d.MayNotSend = func(_, other check.Node) bool { return other == 3 }
-		d.restAfterLateEntries()
+		d.quiesceAfterLateEntries()
 	}},
 	{check.SilenceEnds, true, func(d *protocolTest) { // the entries of a member wake it
-		d.restAfterLateEntries()
+		d.quiesceAfterLateEntries()
 	}},
 	{check.SilenceEnds, true, func(d *protocolTest) { // it must still notice that its leader's node is silent
 		d.MayNotSend = func(_, other check.Node) bool { return other == 3 }
-		d.restAfterLateEntries()
+		d.quiesceAfterLateEntries()
 		d.wait(5 * time.Second)
 	}},
 	{check.SilenceEnds, true, func(d *protocolTest) {

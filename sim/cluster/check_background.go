@@ -92,7 +92,7 @@ func exportedBytes(op *store.Op, result []byte, position int) int {
 // backlogRemovals is the work that becomes due at once in a drill.
 const backlogRemovals = manyFields * removalsPerField
 
-// allowsBacklogs reports whether the stores pace all background work, and have room for a backlog.
+// allowsBacklogs reports whether the stores pace all background work, and have capacity for a backlog.
 func (d *drill) allowsBacklogs() bool {
 	return d.run.allPartitionsHave(store.FidelityLevel) && d.run.plan.Volume() == 0
 }
@@ -139,7 +139,7 @@ func (d *drill) returnBacklog() {
 
 // expectPaced checks all entries that are applied during a function, which may send only short commands.
 func (d *drill) expectPaced(during func()) {
-	const allowed = 2*pacedRemovals - 1 // leaves room for the share and the work of a short command
+	const allowed = 2*pacedRemovals - 1 // allows for the share and the work of a short command
 	w := &d.run.monitor.background
 	w.most = 0
 	during()

@@ -17,7 +17,7 @@ import (
 )
 
 // This file checks that a faulty minority does no more harm than a dead one. It takes the faulty servers from the injected
-// faults, and their room from the committed data. It uses no report of a node.
+// faults, and their free capacity from the committed data. It uses no report of a node.
 
 const (
 	// containLimit is how long after its first fault a server may still make writes fail.
@@ -157,10 +157,10 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) boo
 
 // lackedMemory reports whether a server is near its memory limit, or was so recently that a leader may not know of the change.
 func (r *run) lackedMemory(n actors.NodeID) bool {
-	return r.mayLackMemory(n) || (r.moves != nil && r.moves.memoryPercent(r.groupMap(), ring.NodeID(n)).most >= roomyPercent)
+	return r.mayLackMemory(n) || (r.moves != nil && r.moves.memoryPercent(r.groupMap(), ring.NodeID(n)).most >= amplePercent)
 }
 
-// mayBeLow reports whether a server may lack the ample room without which no full disk is left behind. Ample room is a fifth of
+// mayBeLow reports whether a server may lack the ample space without which no full disk is left behind. Ample space is a fifth of
 // the volume, in addition to the eighth that stays free. The rest allows for other files.
 func (r *run) mayBeLow(n actors.NodeID) bool {
 	return r.plan.Volume() > 0 && r.neededBytes(n) > r.volumeOf(n)*3/5

@@ -31,7 +31,7 @@ type moveWatch struct {
 	copies map[int]int
 	// dropped holds the dead owners that a partition has dropped, until it has all its replicas again.
 	dropped map[int][]ring.NodeID
-	// evicts is set once the cluster is a cache, which makes its own room.
+	// evicts is set once the cluster is a cache, which frees memory by itself.
 	evicts bool
 }
 
@@ -168,7 +168,7 @@ func (w *moveWatch) checkSteps(steps directory.Steps) {
 		slices.SortFunc(m.Moves, func(a, b ring.Move) int { return a.Partition - b.Partition })
 		for _, id := range ring.Without(move.To, m.Owners[p]) {
 			if !w.isRequested(m, p, id) {
-				w.checkRoom(m, move, id)
+				w.checkCapacity(m, move, id)
 			}
 		}
 	}
@@ -183,8 +183,8 @@ func (w *moveWatch) isRequested(m ring.Map, p int, destination ring.NodeID) bool
 	})
 }
 
-// checkRoom checks the destination of an automatic move, which the map includes.
-func (w *moveWatch) checkRoom(m ring.Map, move ring.Move, id ring.NodeID) {
+// checkCapacity checks the destination of an automatic move, which the map includes.
+func (w *moveWatch) checkCapacity(m ring.Map, move ring.Move, id ring.NodeID) {
 	require := func(purpose, resource string, used sizeRange, level int) {
 		if used.least > level {
 			w.run.failf(check.MovesLeaveRoom, "%s fills a node beyond the documented level\n%v takes node %d to %d%% of its %s; the level is %d%%",
@@ -196,7 +196,7 @@ func (w *moveWatch) checkRoom(m ring.Map, move ring.Move, id ring.NodeID) {
 		owner, _ := m.Member(o)
 		return owner.Down || owner.LeftBehind
 	})
-	hasRoom := func(o ring.NodeID) bool {
+	hasCapacity := func(o ring.NodeID) bool {
 		isHealthy := w.run.runs(o) && w.run.world.Up(actors.NodeID(o)) && len(w.run.disks[actors.NodeID(o)].InForce()) == 0
 		return isHealthy && w.memoryPercent(m, o).most < healedPercent && w.diskPercent(m, o).most < healedPercent-diskMargin
 	}
@@ -213,7 +213,7 @@ func (w *moveWatch) checkRoom(m ring.Map, move ring.Move, id ring.NodeID) {
 	case slices.Contains(w.dropped[move.Partition], id) && !slices.ContainsFunc(m.Members, m.Dead):
 		// A group of three would have kept this server, which would then catch up without any level.
 		require("the return of a replica", "memory limit", w.memoryPercent(m, id), 100)
-	case slices.ContainsFunc(survivors, hasRoom): // otherwise the partition has no room for writes anyway
+	case slices.ContainsFunc(survivors, hasCapacity): // otherwise the partition has no capacity for writes anyway
 		require("healing", "memory limit", w.memoryPercent(m, id), healedPercent)
 		require("healing", "disk space for data", w.diskPercent(m, id), healedPercent)
 	}

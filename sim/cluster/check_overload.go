@@ -42,7 +42,7 @@ func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
 	var reason string
 	switch at, refused := w.refusedAt[client]; {
 	case !refused || w.run.world.Now()-at > overloadMemory:
-		reason = "no node has recently refused it for lack of room"
+		reason = "no node has recently refused it for lack of capacity"
 	case w.run.plan.Limits.Uncommitted == 0 && w.run.plan.Volume() == 0:
 		reason = "the nodes have the limits of production, which the workload cannot reach"
 	default:

@@ -46,7 +46,7 @@ func (r *run) checkSettled() {
 		for end := r.world.Now() + limit; !r.over(); r.world.RunUntil(r.over, settlePoll) {
 			r.addMissingServer()
 			r.removeDeadForLevel()
-			r.makeRoom()
+			r.liftLimitsIfAsked()
 			r.deleteFillForMoves()
 			if rule, err = r.findWork(); err == nil || r.world.Now() >= end {
 				return err == nil
@@ -173,10 +173,10 @@ func (r *run) findWork() (rule string, err error) {
 	return "", nil
 }
 
-// checkControllerRests checks that a controller without work changes nothing, and rarely asks for a status. Two things
+// checkControllerIdle checks that a controller without work changes nothing, and rarely asks for a status. Two things
 // give it work even after healing: a slow sync, which it has to measure again, and a packet that the network delays for
-// so long that its sender becomes silent. It must then rest afterwards.
-func (r *run) checkControllerRests() {
+// so long that its sender becomes silent. It must then be idle afterwards.
+func (r *run) checkControllerIdle() {
 	const suspectLatency = 25 * time.Millisecond
 	hasSuspect := false
 	epoch, asked, first := r.newestMap().Epoch, 0, r.servers[0]

@@ -15,7 +15,7 @@ import (
 )
 
 // quiesced executes a run, and returns the status and the map that node 1 reported at the end.
-func atRest(t *testing.T) (r *run, status wire.NodeStatus, places wire.ClusterMap) {
+func idleRun(t *testing.T) (r *run, status wire.NodeStatus, places wire.ClusterMap) {
 	r = newRun(plan.Draw(leaderCrashes, 1))
 	report := r.execute([]func(*sim.Event){func(e *sim.Event) {
 		if e.Kind != sim.Sent || e.Node != 1 || e.To != (actors.Ref{}) {
@@ -35,7 +35,7 @@ func atRest(t *testing.T) (r *run, status wire.NodeStatus, places wire.ClusterMa
 }
 
 func TestWrongStatus(t *testing.T) {
-	r, status, places := atRest(t)
+	r, status, places := idleRun(t)
 	for _, lie := range []struct {
 		tell func(*wire.NodeStatus, *wire.ClusterMap)
 		want string // expected text of the violation
@@ -63,7 +63,7 @@ func TestWrongStatus(t *testing.T) {
 }
 
 func TestStatusOfDownNode(t *testing.T) {
-	r, status, _ := atRest(t)
+	r, status, _ := idleRun(t)
 	r.world.Crash(2)
 	r.checkAnswer(1, status)
 	if len(r.violations) != 1 || !strings.Contains(r.violations[0].Text, "node 2 is alive") {
@@ -72,7 +72,7 @@ func TestStatusOfDownNode(t *testing.T) {
 }
 
 func TestStatusWithoutAnswer(t *testing.T) {
-	r, _, _ := atRest(t)
+	r, _, _ := idleRun(t)
 	r.world.Pause(2)
 	r.checkStatus()
 	if len(r.violations) == 0 || !strings.HasPrefix(r.violations[0].Text, "only 6 of 9 status requests") {

@@ -26,12 +26,12 @@ func (r *run) recordArchive() {
 }
 
 // checkArchiveOutage stops a follower that has caught up. Meanwhile, clients write and every replica takes several
-// snapshots. The nodes have room for these entries, so the follower must continue without a gap.
+// snapshots. The nodes have space for these entries, so the follower must continue without a gap.
 func (r *run) checkArchiveOutage() {
 	const snapshots, writes, pause = 3, 16, 4 * time.Second
 	a, limits := &r.archiving, r.plan.Limits
-	mayLackRoom := limits.Scale > 0 || limits.Generation > 0 || limits.Memory > 0 || r.monitor.limitedDisks
-	if !a.isRecorded || mayLackRoom || r.over() {
+	mayLackSpace := limits.Scale > 0 || limits.Generation > 0 || limits.Memory > 0 || r.monitor.limitedDisks
+	if !a.isRecorded || mayLackSpace || r.over() {
 		return
 	}
 	r.waitFor(func() bool { return r.newestMap().LastArchive != 0 }, healLimit)

@@ -45,17 +45,17 @@ func (d *drill) setBalanceMode(mode ring.BalanceMode) {
 	d.require(isSet, check.Progress, "the mode of balancing has not changed")
 }
 
-// expectRest lets time pass, in which balancing must change nothing.
-func (d *drill) expectRest(duration time.Duration, situation string) {
+// expectNoMoves lets time pass, in which balancing must change nothing.
+func (d *drill) expectNoMoves(duration time.Duration, situation string) {
 	before := d.run.balanced
 	d.run.waitFor(func() bool { return d.run.balanced != before }, duration)
 	d.require(d.run.balanced == before, check.BalanceRests, "the controller changed the placement %s", situation)
 }
 
-// balanceBytes puts all data into the partitions of one server. They must stay while that server has room, while the data can
+// balanceBytes puts all data into the partitions of one server. They must stay while that server has capacity, while the data can
 // be evicted, and while balancing is off. After that, the server must be relieved.
 func (d *drill) balanceBytes() {
-	const roomyFill, tightFill = fillingPercent - 10, fillingPercent + 15
+	const lowFill, tightFill = fillingPercent - 10, fillingPercent + 15
 	r := d.run
 	if !d.needs(r.plan.Limits.Memory > 0 && r.plan.Volume() == 0, "a memory limit and unlimited volumes") || !d.resetBalance() {
 		return
@@ -67,25 +67,25 @@ func (d *drill) balanceBytes() {
 		r.insist(check.BalanceRests, router.Everywhere, store.SetEvictionOp(eviction.Setting{Policy: policy}, eviction.AllParts), store.OK)
 	}
 
-	d.store(partitions, roomyFill)
-	d.expectRest(bytesReaction, "although no node is filling")
+	d.store(partitions, lowFill)
+	d.expectNoMoves(bytesReaction, "although no node is filling")
 
 	setPolicy(eviction.AllKeysLRU)
 	d.store(partitions, 120)
-	d.expectRest(bytesReaction, "of a cache that evicts")
+	d.expectNoMoves(bytesReaction, "of a cache that evicts")
 
 	d.setBalanceMode(ring.BalanceOff)
 	r.clearStores(check.BalanceRests)
 	setPolicy(eviction.None)
 	d.store(partitions, tightFill)
-	d.expectRest(bytesReaction, "while balancing is off")
+	d.expectNoMoves(bytesReaction, "while balancing is off")
 
 	r.moves.evicts = false
 	before := r.balanced.replicas
 	d.setBalanceMode(ring.BalanceOn)
 	r.checkRelieved()
 	d.sleep(2 * bytesReaction) // other servers may hold most of these partitions too
-	d.expectRest(bytesReaction, "again, although the data has not changed")
+	d.expectNoMoves(bytesReaction, "again, although the data has not changed")
 	moved := r.balanced.replicas - before
 	d.require(moved <= len(partitions)*m.Replicas/2+1, check.BalanceRests, "%d replicas of %d partitions have moved", moved, len(partitions))
 }
@@ -116,25 +116,25 @@ func (d *drill) balanceCalls() {
 	d.sleep(callsReaction) // the controller forgets the workload
 
 	r.startReads(hot, busyCalls/2, callsReaction)
-	d.expectRest(callsReaction, "of a nearly idle cluster")
+	d.expectNoMoves(callsReaction, "of a nearly idle cluster")
 
 	r.startReads(hot[:1], 2*busyCalls, callsReaction)
-	d.expectRest(callsReaction, "for a single busy partition")
+	d.expectNoMoves(callsReaction, "for a single busy partition")
 
 	for _, partitions := range leaders {
 		r.startReads(partitions, 1.5*busyCalls, callsReaction)
 	}
-	d.expectRest(callsReaction, "although all leaders are equally busy")
+	d.expectNoMoves(callsReaction, "although all leaders are equally busy")
 
 	r.startReads(hot, heavyCalls, callsReaction).shift(r.world.Stream("shifting load"), leaders)
-	d.expectRest(callsReaction, "for a load that shifts every few seconds")
+	d.expectNoMoves(callsReaction, "for a load that shifts every few seconds")
 
 	before := r.balanced
 	r.startReads(hot, heavyCalls, 2*callsReaction)
 	d.sleep(callsReaction)
 	relief := r.findIdleFollower(hot)
 	d.require(relief == nil, check.BalanceRelieves, "%v, after %v of a steady load", relief, callsReaction)
-	d.expectRest(callsReaction, "again, although the load has not changed")
+	d.expectNoMoves(callsReaction, "again, although the load has not changed")
 	moved := r.balanced.leaders - before.leaders
 	d.require(moved <= len(hot), check.BalanceRests, "%d leaders have moved for %d busy partitions", moved, len(hot))
 }

@@ -113,7 +113,7 @@ func (f *fullCluster) needed(m ring.Map, id ring.NodeID) int {
 	return sum
 }
 
-// keepWriting starts a writer. A greedy writer takes all room for new keys, and the other kind overwrites its keys.
+// keepWriting starts a writer. A greedy writer takes all free memory for new keys, and the other kind overwrites its keys.
 func (f *fullCluster) keepWriting(greedy bool) {
 	if f.stopped {
 		return
@@ -174,7 +174,7 @@ func (f *fullCluster) addServers(count int) {
 	}
 }
 
-// grow adds one server or three. The keys must spread, and writes must resume wherever that makes room.
+// grow adds one server or three. The keys must spread, and writes must resume wherever that frees memory.
 func (f *fullCluster) grow() {
 	greedy, before, servers := f.chance.Chance(0.5), len(f.stored), len(f.run.servers)+1+2*f.chance.IntN(2)
 	f.keepWriting(greedy)
@@ -220,7 +220,7 @@ func (f *fullCluster) relievesAll() bool {
 	return !slices.ContainsFunc(f.run.servers, func(n actors.NodeID) bool { return f.needed(goal, ring.NodeID(n)) > f.fullest*95/100 })
 }
 
-// growUnevenly adds three servers that have room for their even share, although all keys have the same hash tag. The
+// growUnevenly adds three servers that have memory for their even share, although all keys have the same hash tag. The
 // change of the partition count must pause before it overfills them.
 func (f *fullCluster) growUnevenly() {
 	if !f.needs(f.rule == check.MemoryLimited, "a memory limit") {
@@ -234,7 +234,7 @@ func (f *fullCluster) growUnevenly() {
 	f.run.monitor.paused = ""
 	ended := f.run.eventually(2*settleLimit, func() bool {
 		m := f.run.newestMap()
-		return (m.Partitions() > 1 && !m.Resizing()) || (f.run.resizeWaitsForRoom() && f.run.keysCannotFit(m))
+		return (m.Partitions() > 1 && !m.Resizing()) || (f.run.resizeWaitsForCapacity() && f.run.keysCannotFit(m))
 	})
 	f.require(ended, check.ResizesEnd, "the change has neither ended nor paused: %v; %v", f.run.layout(), f.run.monitor.waits)
 }

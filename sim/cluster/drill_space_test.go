@@ -27,14 +27,14 @@ func (d tamperedDisk) For(owner actors.Ref, post func(actors.Message)) actors.Di
 	return d.tamper(d.Disk.For(owner, post))
 }
 
-// A roomyView reports far more free space than there is.
-type roomyView struct{ actors.Disk }
+// An inflatedView reports far more free space than there is.
+type inflatedView struct{ actors.Disk }
 
-func (roomyView) Space() actors.Space    { return actors.Space{Capacity: 1 << 40, Free: 1 << 39} }
-func (roomyView) Reserve(actors.Reserve) {}
+func (inflatedView) Space() actors.Space    { return actors.Space{Capacity: 1 << 40, Free: 1 << 39} }
+func (inflatedView) Reserve(actors.Reserve) {}
 
 func TestPlantedBugsOfSpace(t *testing.T) {
-	roomy := func(d actors.Disk) actors.Disk { return roomyView{d} }
+	inflated := func(d actors.Disk) actors.Disk { return inflatedView{d} }
 	for _, c := range []struct {
 		bug      string
 		tamper   func(actors.Disk) actors.Disk
@@ -42,8 +42,8 @@ func TestPlantedBugsOfSpace(t *testing.T) {
 		rule     string
 	}{
 		{"none", func(d actors.Disk) actors.Disk { return d }, 3 * time.Second, ""},
-		{"nodes do not see that the volume fills", roomy, time.Millisecond, check.DiskLimited},
-		{"nodes keep what is obsolete", roomy, 5 * time.Second, check.SpaceReclaimed},
+		{"nodes do not see that the volume fills", inflated, time.Millisecond, check.DiskLimited},
+		{"nodes keep what is obsolete", inflated, 5 * time.Second, check.SpaceReclaimed},
 	} {
 		t.Run(c.bug, func(t *testing.T) {
 			p := plan.Draw(leaderCrashes, 1)

@@ -13,7 +13,7 @@ import (
 const maxAwaitedGrace = 10 * time.Second
 
 // crowdTogether makes another process fill the volumes of all replicas of the first partition, for longer than the grace
-// period. The partition must refuse new data and keep every copy, even if other servers have room.
+// period. The partition must refuse new data and keep every copy, even if other servers have space.
 func (f *filling) crowdTogether() {
 	r := f.run
 	if !r.elastic() || r.plan.Elastic.Grace > maxAwaitedGrace {

@@ -6,7 +6,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// After the last loss, node 9 has room for a lost replica only once partition 4 has left it. Balancing can move that partition
+// After the last loss, node 9 has capacity for a lost replica only once partition 4 has left it. Balancing can move that partition
 // only after its other move has ended.
 func TestPredictionIncludesBalancingAfterOtherMoves(t *testing.T) {
 	p, err := plan.Parse("survival.yaml", []byte(`

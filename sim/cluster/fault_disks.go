@@ -72,7 +72,7 @@ func (r *run) failRead(s *plan.Strike, n actors.NodeID) func() {
 	}
 }
 
-// fillDisk leaves room for only a few more bytes on a disk, until the fault is lifted. A node whose log runs out of
+// fillDisk leaves space for only a few more bytes on a disk, until the fault is lifted. A node whose log runs out of
 // space must halt.
 func (r *run) fillDisk(s *plan.Strike, n actors.NodeID) func() {
 	if r.disksHit.filled[n] {

@@ -50,19 +50,19 @@ func (r *run) equalizeMemoryLimits() {
 	ifElastic((*run).checkSettled)(r)
 }
 
-func (r *run) movesWaitForRoom() bool {
+func (r *run) movesWaitForCapacity() bool {
 	return slices.ContainsFunc(r.monitor.waits, func(w wire.Wait) bool { return strings.HasPrefix(w.Reason, "waiting for room") })
 }
 
-func (r *run) resizeWaitsForRoom() bool {
+func (r *run) resizeWaitsForCapacity() bool {
 	lacksMemory := func(w wire.Wait) bool { return w.Resize && strings.Contains(w.Reason, "raise --max-memory") }
 	return r.newestMap().Resizing() && (slices.ContainsFunc(r.monitor.waits, lacksMemory) || strings.Contains(r.monitor.paused, "memory limit"))
 }
 
-// makeRoom restarts the servers without a memory limit if the controller or the coordinator asks for room, and the data
+// liftLimitsIfAsked restarts the servers without a memory limit if the controller or the coordinator asks for memory, and the data
 // really cannot fit. [run.checkMemoryLimit] restores the limit.
-func (r *run) makeRoom() {
-	asked := r.movesWaitForRoom() || r.resizeWaitsForRoom()
+func (r *run) liftLimitsIfAsked() {
+	asked := r.movesWaitForCapacity() || r.resizeWaitsForCapacity()
 	if asked && !r.memory.lifted && len(r.memory.small) == 0 && r.nothingFits() {
 		r.world.Note("the data cannot fit, so the memory limit is lifted")
 		r.liftMemoryLimits(true)
@@ -93,7 +93,7 @@ const (
 	overfillTime = 5 * time.Second
 )
 
-// checkMovesFit stores one value in each partition, and adds a server that has room for only one of them, as an
+// checkMovesFit stores one value in each partition, and adds a server that has memory for only one of them, as an
 // additional member or as a replacement. It must receive one partition and no more, the controller must report
 // that the others wait, and they must follow when the values are deleted.
 func (r *run) checkMovesFit() {
@@ -135,12 +135,12 @@ func (r *run) checkMovesFit() {
 		share := len(slices.DeleteFunc(goal.PartitionsOf(joined.ID), m.Spare))
 		partitions, _ := holds()
 		active := is && joined.State == ring.Active
-		othersWait := share < 2 || r.movesWaitForRoom()
+		othersWait := share < 2 || r.movesWaitForCapacity()
 		return overfilled() || (active && partitions == min(share, 1) && othersWait)
 	})
 	partitions, _ := holds()
 	if !filled {
-		r.failf(check.MovesFit, "node %v has room for one partition but holds %d; the controller reports %v", small, partitions, r.monitor.waits)
+		r.failf(check.MovesFit, "node %v has memory for one partition but holds %d; the controller reports %v", small, partitions, r.monitor.waits)
 	} else if r.eventually(overfillTime, overfilled) && overfilled() {
 		_, bytes := holds()
 		r.failf(check.MovesFit, "moves brought %d bytes to node %v, whose memory limit is %d", bytes, small, limit)

@@ -115,10 +115,10 @@ func (r *run) findScatteredGroup(m ring.Map, keys []storedKey) error {
 }
 
 // rulesCertainlyFit reports whether some partition could take the keys of all rules. That is so if each of its servers has
-// room for them, or holds every partition and so gains nothing.
+// memory for them, or holds every partition and so gains nothing.
 func (r *run) rulesCertainlyFit(m ring.Map, keys []storedKey) bool {
 	// An automatic rule may fill 75% of a server, and an operator's rule 90%. The cluster only estimates a rule's size.
-	const roomyPercent, estimateFactor = 75, 2
+	const amplePercent, estimateFactor = 75, 2
 	total, ruled, replicas, held := 0, 0, loads{}, loads{}
 	owners := m.Owners[:m.Partitions()]
 	for p := range owners {
@@ -136,7 +136,7 @@ func (r *run) rulesCertainlyFit(m ring.Map, keys []storedKey) bool {
 	mayOverfill := func(id ring.NodeID) bool {
 		n, after := actors.NodeID(id), min(held[id]+ruled, total)
 		memory := r.memoryLimit(n, r.plan.Limits.Memory)
-		lacksMemory := memory > 0 && 100*after > roomyPercent*memory
+		lacksMemory := memory > 0 && 100*after > amplePercent*memory
 		// A volume also holds the logs, a reserve, and a second copy of the data while a snapshot is replaced.
 		lacksSpace := r.plan.Volume() > 0 && int64(after) > r.volumeOf(n)/8
 		return ruled > 0 && replicas[id] < len(owners) && (lacksMemory || lacksSpace)

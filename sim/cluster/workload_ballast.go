@@ -15,7 +15,7 @@ import (
 )
 
 // Ballast fills the memory or the volumes before a period of lasting faults, and is deleted or evicted during that period. A faulty
-// server then stays full while the healthy core has room, and must not make the core refuse data.
+// server then stays full while the healthy core has capacity, and must not make the core refuse data.
 
 const (
 	ballastDB = firstEvictedDB + 2
@@ -23,8 +23,8 @@ const (
 	ballastValues = 25
 	// ballastTime is how long before the faults the writes begin.
 	ballastTime = 4 * time.Second
-	// roomyPercent is the part of a memory limit below which a server certainly has room.
-	roomyPercent = 97
+	// amplePercent is the part of a memory limit below which a server certainly has free memory.
+	amplePercent = 97
 )
 
 // startBallast schedules the ballast for each period of lasting faults, if the plan limits memory or volumes.
@@ -61,9 +61,9 @@ func (r *run) runEverywhere(op store.Op) {
 	r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{call}})
 }
 
-// refusedDespiteRoom reports whether a write was refused for lack of memory or disk space, although the committed data
-// leaves room on every server. Such a reply is no service.
-func (r *run) refusedDespiteRoom(c *router.Call) bool {
+// refusedDespiteCapacity reports whether a write was refused for lack of memory or disk space, although the committed data
+// leaves free capacity on every server. Such a reply is no service.
+func (r *run) refusedDespiteCapacity(c *router.Call) bool {
 	if c.Err != nil || len(c.Results) == 0 {
 		return false
 	}
@@ -85,5 +85,5 @@ func (r *run) mayLackMemory(n actors.NodeID) bool {
 		}
 	}
 	limit := r.memoryLimit(n, r.plan.Limits.Memory)
-	return limit > 0 && 100*held >= roomyPercent*limit
+	return limit > 0 && 100*held >= amplePercent*limit
 }

@@ -110,7 +110,7 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []store.
 	c.run.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
 }
 
-// isService reports whether an answer counts as service. Only new data may be refused, and only for lack of room.
+// isService reports whether an answer counts as service. Only new data may be refused, and only for lack of capacity.
 // Refusals beside a disk that another program has filled are left to [check.MinorityContained].
 func (c *caller) isService(call *router.Call) bool {
 	isFull := func(a plan.Absence) bool { return a.Kind == plan.FullDisk }
@@ -120,7 +120,7 @@ func (c *caller) isService(call *router.Call) bool {
 	case call.Err != nil:
 		return false
 	case call.Ops[0].Kind == store.Put:
-		return !c.run.refusedDespiteRoom(call)
+		return !c.run.refusedDespiteCapacity(call)
 	}
 	return call.Results[0].Code != store.DiskFull
 }

@@ -116,9 +116,9 @@ func (r *run) checkEviction() {
 	if limit == 0 || r.plan.Volume() > 0 {
 		return
 	}
-	r.checkRoomUnderLastSetting()
+	r.checkWritesUnderLastSetting()
 	setting := eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}
-	if !r.leavesRoom(setting) {
+	if !r.leavesMemoryFree(setting) {
 		everywhere(store.Op{Kind: store.Clear})
 	}
 	everywhere(store.SetEvictionOp(setting, eviction.AllParts))
@@ -127,7 +127,7 @@ func (r *run) checkEviction() {
 		key := fmt.Append([]byte(evictedPrefix), name...)
 		return &router.Call{Ops: []store.Op{{Kind: store.Overwrite, Key: key, Offset: int64(limit / 2), Value: []byte("x")}}}
 	}
-	r.expectRoom(halfLimit("tracked"))
+	r.expectWrites(halfLimit("tracked"))
 	c := r.connect(r.servers[0])
 	defer c.close()
 	c.cache = &cache{}
@@ -144,9 +144,9 @@ func (r *run) checkEviction() {
 		for i := range writesPerBurst {
 			calls = append(calls, halfLimit(burst, "-", i))
 		}
-		r.expectRoom(calls...)
+		r.expectWrites(calls...)
 		key := []byte("queue")
-		r.expectRoom(&router.Call{Ops: []store.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
+		r.expectWrites(&router.Call{Ops: []store.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
 	}
 	if jobs := r.ask(0, doOp("LLEN", "queue")); !r.over() && receivers(jobs) != bursts {
 		r.failf(check.EvictionMakesRoom, "a queue outside the scope has %q of its %d jobs", jobs.Value, bursts)
@@ -177,7 +177,7 @@ func (r *run) checkEvictionInEveryDatabase() {
 		db := uint8((first + turn*stride) % store.Databases)
 		for i := range writes {
 			key := fmt.Append(nil, evictedPrefix, "{all}", i)
-			r.expectRoom(&router.Call{Ops: []store.Op{{Kind: store.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
+			r.expectWrites(&router.Call{Ops: []store.Op{{Kind: store.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
 		}
 		if turn == 0 {
 			r.world.RunUntil(r.over, oldAge)
@@ -239,12 +239,12 @@ func (r *run) expectNeverFits(ops []store.Op) {
 	}
 }
 
-// checkRoomUnderLastSetting writes twice the memory limit into the scope that the workload has left. A new setting would make
+// checkWritesUnderLastSetting writes twice the memory limit into the scope that the workload has left. A new setting would make
 // the stores count their evictable keys again, and so repair the counts that a fault has made wrong.
-func (r *run) checkRoomUnderLastSetting() {
+func (r *run) checkWritesUnderLastSetting() {
 	const writes = 16
 	setting := r.monitor.contract.Eviction()
-	if setting.Policy == eviction.None || !r.leavesRoom(setting) {
+	if setting.Policy == eviction.None || !r.leavesMemoryFree(setting) {
 		return
 	}
 	db := uint8(firstEvictedDB)
@@ -254,12 +254,12 @@ func (r *run) checkRoomUnderLastSetting() {
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
 	for i := range writes {
 		key, value := fmt.Append(nil, setting.Prefixes[0], "-late-", i), make([]byte, 2*r.plan.Limits.Memory/writes)
-		r.expectRoom(&router.Call{Ops: []store.Op{{Kind: store.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
+		r.expectWrites(&router.Call{Ops: []store.Op{{Kind: store.PutExpiring, DB: db, Key: key, Value: value, TTL: time.Hour.Milliseconds()}}})
 	}
 }
 
-// leavesRoom reports whether the data that a setting cannot evict certainly leaves a fifth of the memory limit free.
-func (r *run) leavesRoom(s eviction.Setting) bool {
+// leavesMemoryFree reports whether the data that a setting cannot evict certainly leaves a fifth of the memory limit free.
+func (r *run) leavesMemoryFree(s eviction.Setting) bool {
 	fixed := 0
 	for p := range r.partitions() {
 		fixed += r.partitionBytes(p)
@@ -288,8 +288,8 @@ func (r *run) checkEvictionSettings() {
 	}
 }
 
-// expectRoom submits writes together, and checks that all succeed.
-func (r *run) expectRoom(calls ...*router.Call) {
+// expectWrites submits writes together, and checks that all succeed.
+func (r *run) expectWrites(calls ...*router.Call) {
 	unanswered := len(calls)
 	for _, c := range calls {
 		c.Timeout, c.Done = healLimit, func(*router.Call) { unanswered-- }

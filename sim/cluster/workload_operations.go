@@ -214,13 +214,13 @@ func newKeyPools(w plan.Work) keyPools {
 
 // lengthenNames pads a share of the names at their front, so that they have a common prefix that exceeds the bounds of moves.
 func (k *keyPool) lengthenNames(share float64) {
-	const roomForName = 64
+	const maxNameBytes = 64
 	name, long := k.name, int(math.Ceil(share*float64(len(k.slots))))
 	k.name = func(key, generation int) []byte {
 		if key >= long {
 			return name(key, generation)
 		}
-		length := []int{17 << 10, 70 << 10, 17 << 10, store.MaxKeyBytes - roomForName}[(key+generation)%4]
+		length := []int{17 << 10, 70 << 10, 17 << 10, store.MaxKeyBytes - maxNameBytes}[(key+generation)%4]
 		return append(bytes.Repeat([]byte("l"), length), name(key, generation)...)
 	}
 }

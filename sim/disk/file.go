@@ -105,7 +105,7 @@ func (d *Disk) free(name string) error {
 }
 
 func (d *Disk) add(f *file, name string, data []byte) error {
-	err := d.room(len(data), &d.failFile)
+	err := d.allocate(len(data), &d.failFile)
 	if err == nil && !d.fits(f, len(data)) {
 		err = ErrFull
 	}

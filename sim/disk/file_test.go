@@ -253,7 +253,7 @@ func TestFullDiskFile(t *testing.T) {
 	}
 	r.write("a log has its own")
 	if err := r.sync(); err != nil {
-		t.Errorf("a log on a disk with room for it: %v", err)
+		t.Errorf("a log on a disk with space for it: %v", err)
 	}
 	r.RemoveFile("f")
 	r.world.Run(time.Second)

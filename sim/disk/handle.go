@@ -32,7 +32,7 @@ func (h *handle) AppendLog(name string, data []byte) {
 	}
 	d.counts.Appends++
 	d.counts.WrittenBytes += uint64(len(data))
-	if err := d.room(len(data), &d.failAdd); err != nil {
+	if err := d.allocate(len(data), &d.failAdd); err != nil {
 		d.counts.WriteFailures++
 		d.leavePart(l, len(data))
 		l.err = failed(name, err)

@@ -212,8 +212,8 @@ func (l *log) verify(end int) {
 	}
 }
 
-// room allocates space for a record or a piece of the given size. It returns an error if the write must fail.
-func (d *Disk) room(bytes int, failing *int) error {
+// allocate reserves space for a record or a piece of the given size. It returns an error if the write must fail.
+func (d *Disk) allocate(bytes int, failing *int) error {
 	if *failing > 0 {
 		*failing--
 		return ErrIO

@@ -348,8 +348,8 @@ const (
 	maxEffects = 64
 	// maxJump is the maximum size of an ordinary jump of a wall clock.
 	maxJump = 10 * time.Second
-	// maxRoom is the maximum number of bytes that a nearly full disk still accepts.
-	maxRoom = 20_000
+	// maxFreeBytes is the maximum number of bytes that a nearly full disk still accepts.
+	maxFreeBytes = 20_000
 )
 
 // jumpFactors scale maxJump for larger jumps: up to an hour, a month or ten years.
@@ -382,7 +382,7 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 	case CutClient:
 		s.To = 1 + from.IntN(d.plan.Servers())
 	case FillDisk, CrowdDisk:
-		s.After = from.IntN(maxRoom >> from.IntN(8)) // often so little that the disk fills up at once
+		s.After = from.IntN(maxFreeBytes >> from.IntN(8)) // often so little that the disk fills up at once
 	case DriftClock:
 		s.Drift = from.IntN(2*d.drift+1) - d.drift
 	case JumpClock:

@@ -15,7 +15,7 @@ func hasInitCluster(p plan.Plan) bool {
 	return p.Cluster == want && p.Elastic.Start == plan.FromInit
 }
 
-// allowsInit reports whether the cluster that init creates is within the ranges of a scenario, and suits what the
+// allowsInit reports whether the cluster that init creates is within the ranges of a scenario, and provides what the
 // scenario tests.
 func allowsInit(s plan.Scenario) bool {
 	aboutStaticMembers := []string{"clocks-and-members", "moving-members", "quick-returns"}

@@ -16,7 +16,7 @@ func (d *drawing) spaceStrikes() {
 	const (
 		formationTime = 4 * time.Second // for a new cluster to replicate its partitions
 		shutdownTime  = 5 * time.Second
-		restTime      = 2 * time.Second // for a restarted node to catch up
+		catchUpTime   = 2 * time.Second // for a restarted node to catch up
 	)
 	var spaced []Strike
 	earliest := formationTime
@@ -32,7 +32,7 @@ func (d *drawing) spaceStrikes() {
 		}
 		if s.At+s.For < d.plan.Duration {
 			spaced = append(spaced, s)
-			earliest = s.At + s.For + restTime
+			earliest = s.At + s.For + catchUpTime
 		}
 	}
 	slices.SortStableFunc(spaced, func(a, b Strike) int { return cmp.Compare(a.At, b.At) })

@@ -184,7 +184,7 @@ func (m *mail) spawned(e *sim.Event) { m.born[e.To] = m.running[e.Node] }
 func (m *mail) post(to actors.Ref, p posted) { m.boxes[to] = append(m.boxes[to], p) }
 
 // take removes and returns the mailbox entry for the local message that e delivers. Earlier entries from other senders
-// were withdrawn, such as cancelled timers. An actor's start message comes before all messages that were sent to it.
+// were dropped, such as cancelled timers. An actor's start message comes before all messages that were sent to it.
 func (m *mail) take(e *sim.Event) posted {
 	box := m.boxes[e.To]
 	for i, p := range box {

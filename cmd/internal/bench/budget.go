@@ -226,8 +226,8 @@ func (r *budgetRun) fill(ctx context.Context) error {
 	return err
 }
 
-// makeRoom deletes values of the given total size, so that a load can write the named keys instead.
-func (r *budgetRun) makeRoom(ctx context.Context, bytes int64, keys ...string) error {
+// freeMemory deletes values of the given total size, so that a load can write the named keys instead.
+func (r *budgetRun) freeMemory(ctx context.Context, bytes int64, keys ...string) error {
 	var victims []string
 	end := min(r.missing+int(bytes/budgetValueBytes), r.keys())
 	for ; r.missing < end; r.missing++ {

@@ -54,7 +54,7 @@ func (r *budgetRun) overfill(ctx context.Context) error {
 
 func (r *budgetRun) largeWriters(ctx context.Context) error {
 	value := randomValue(10_000_000)
-	if err := r.makeRoom(ctx, int64(len(value)), "large"); err != nil {
+	if err := r.freeMemory(ctx, int64(len(value)), "large"); err != nil {
 		return err
 	}
 	return r.drive(ctx, repeating(50, "SET", "large", value))
@@ -63,7 +63,7 @@ func (r *budgetRun) largeWriters(ctx context.Context) error {
 // pooledWriters lets the kernel enlarge the receive queue of each connection while the node reads quickly, and then fills all queues.
 func (r *budgetRun) pooledWriters(ctx context.Context) error {
 	value := randomValue(10_000_000)
-	if err := r.makeRoom(ctx, int64(len(value)), "large"); err != nil {
+	if err := r.freeMemory(ctx, int64(len(value)), "large"); err != nil {
 		return err
 	}
 	pool := repeating(40, "SET", "large", value)
@@ -134,7 +134,7 @@ const (
 )
 
 func (r *budgetRun) writeCollections(ctx context.Context) error {
-	if err := r.makeRoom(ctx, 40*mib, listKey, hashKey, setKey); err != nil {
+	if err := r.freeMemory(ctx, 40*mib, listKey, hashKey, setKey); err != nil {
 		return err
 	}
 	for _, c := range [][2]string{{"RPUSH " + listKey, elementFormat}, {"HSET " + hashKey, elementFormat + " v"}, {"SADD " + setKey, elementFormat}} {
@@ -202,7 +202,7 @@ func (r *budgetRun) largeJobs(ctx context.Context) error {
 		table = `local t = {} for i = 1, 300000 do t['key:' .. i] = i end return redis.call('LLEN', KEYS[1])`
 	)
 	job, queues := randomValue(40_000_000), []string{"{a}jobs", "{b}jobs", "{c}jobs"}
-	if err := r.makeRoom(ctx, int64(len(queues)*len(job))); err != nil {
+	if err := r.freeMemory(ctx, int64(len(queues)*len(job))); err != nil {
 		return err
 	}
 	if err := changeCount(ctx, r.client, max(r.Partitions, len(queues))); err != nil {

@@ -94,7 +94,7 @@ func (r *budgetRun) followerReads(ctx context.Context) error {
 
 func (r *budgetRun) largeValues(ctx context.Context) error {
 	value := randomValue(40_000_000)
-	if err := r.makeRoom(ctx, 2*int64(len(value)), "large:1", "large:2"); err != nil {
+	if err := r.freeMemory(ctx, 2*int64(len(value)), "large:1", "large:2"); err != nil {
 		return err
 	}
 	if err := r.once(ctx, r.follower, words("SET", "large:1", value), words("SET", "large:2", value)); err != nil {

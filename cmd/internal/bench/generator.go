@@ -246,9 +246,9 @@ func (c *loadConn) encode() {
 			parts, cut = append(parts, text[cut:], c.value), len(text)
 		}
 	}
-	var room [32]byte
+	var scratch [32]byte
 	for range c.Pipeline {
-		key := appendKey(room[:0], c.nextKey())
+		key := appendKey(scratch[:0], c.nextKey())
 		if rand.N(100) < c.reads {
 			text = processes.AppendBulk(append(text, "*2\r\n$3\r\nGET\r\n"...), key)
 			continue
@@ -275,7 +275,7 @@ func (c *loadConn) encode() {
 		case msetMix:
 			text = processes.AppendBulk(append(text, "*5\r\n$4\r\nMSET\r\n"...), key)
 			addValue()
-			text = processes.AppendBulk(text, appendKey(room[:0], c.nextKey()))
+			text = processes.AppendBulk(text, appendKey(scratch[:0], c.nextKey()))
 		case moveMix, workerMix:
 			text = append(text, c.mover.move...)
 			continue

@@ -74,7 +74,7 @@ const driverJobs = 10_000
 func (f *Growth) cases() (all []growthCase) {
 	for _, load := range f.Loads {
 		for _, client := range f.Clients {
-			if growthLoads[load].suits(client) {
+			if growthLoads[load].accepts(client) {
 				all = append(all, growthCase{load: load, client: client, connections: f.Connections, depth: f.Pipeline})
 			}
 		}

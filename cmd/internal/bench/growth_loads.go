@@ -61,9 +61,9 @@ var growthLoads = map[string]growthLoad{
 	"celery": {celery: true},
 }
 
-// suits reports whether a kind of client can send the load. A cluster client needs hash tags for a queue or an MGET, and the
+// accepts reports whether the load works with a kind of client. A cluster client needs hash tags for a queue or an MGET, and the
 // Go client batches concurrent calls by itself.
-func (l growthLoad) suits(kind string) bool {
+func (l growthLoad) accepts(kind string) bool {
 	switch {
 	case l.limiter:
 		return kind == sentinelClient
@@ -182,21 +182,21 @@ func exchangeMGet(c *processes.Conn, command []byte) error {
 
 // appendCommand appends a command with random keys of a route.
 func (l growthLoad) appendCommand(commands []byte, r route, writes bool, value []byte) []byte {
-	var room [32]byte
+	var scratch [32]byte
 	switch {
 	case writes:
-		return processes.AppendCommand(commands, []byte("SET"), r.appendRandomKey(room[:0]), value)
+		return processes.AppendCommand(commands, []byte("SET"), r.appendRandomKey(scratch[:0]), value)
 	case l.limiter:
-		key := r.appendRandomKey(append(room[:0], "limit:"...))
+		key := r.appendRandomKey(append(scratch[:0], "limit:"...))
 		return processes.AppendCommand(commands, []byte("EVALSHA"), limiterHash, []byte("1"), key, []byte("60000"), []byte("100"))
 	case l.mget:
 		commands = processes.AppendBulk(processes.AppendHeader(commands, '*', 1+l.mgetKeys), []byte("MGET"))
 		for range l.mgetKeys {
-			commands = processes.AppendBulk(commands, r.appendRandomKey(room[:0]))
+			commands = processes.AppendBulk(commands, r.appendRandomKey(scratch[:0]))
 		}
 		return commands
 	}
-	return processes.AppendCommand(commands, []byte("GET"), r.appendRandomKey(room[:0]))
+	return processes.AppendCommand(commands, []byte("GET"), r.appendRandomKey(scratch[:0]))
 }
 
 func (r route) appendRandomKey(b []byte) []byte {

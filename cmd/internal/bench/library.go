@@ -137,8 +137,8 @@ func (s side) prepareLibrary(ctx context.Context, w workload, d time.Duration) (
 		watchdog := time.AfterFunc(d+processes.ReplyTimeout, func() { cancel(fmt.Errorf("no reply within %v", processes.ReplyTimeout)) })
 		defer watchdog.Stop()
 		t, err := closedLoop{callers: len(stores), exchange: func(i int) error {
-			var room [32]byte
-			key := string(appendKey(room[:0], rand.N(w.Keys)))
+			var scratch [32]byte
+			key := string(appendKey(scratch[:0], rand.N(w.Keys)))
 			if rand.N(100) >= reads {
 				return stores[i].Put(ctx, key, value)
 			}

@@ -23,7 +23,7 @@ func leastBusiest(calls []float64, nodes int) float64 {
 }
 
 // leastMoved is a lower bound on the bytes that must be copied so that no node exceeds its limit. The argument held has
-// the sizes of each node's replicas. Each node sheds the cheapest set of them, whether or not another node has room.
+// the sizes of each node's replicas. Each node sheds the cheapest set of them, whether or not another node has capacity.
 func leastMoved(held [][]float64, limits []float64) (moved float64) {
 	for node, sizes := range held {
 		moved += sumOf(sizes) - mostKept(sizes, limits[node])

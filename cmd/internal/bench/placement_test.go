@@ -76,8 +76,8 @@ func TestFillCasesCanReachTheirReference(t *testing.T) {
 		{fillCase{backlogs: unevenBacklogs}, [][]int{{0, 1, 2}, {3, 4, 5}, {3, 4, 5}, {0, 1, 2}}},
 		{fillCase{backlogs: unevenBacklogs, largeNodes: 2}, [][]int{{0, 1, 2}, {0, 1, 3}, {3, 4, 5}, {2, 4, 5}}},
 	} {
-		room, partitions := c.limits(), partitionsFor(placementNodes)
-		total := mostStored(room, 3)
+		free, partitions := c.limits(), partitionsFor(placementNodes)
+		total := mostStored(free, 3)
 		var queues []float64
 		for _, writes := range c.backlogs {
 			queues = append(queues, total*float64(writes)/fillCycle)
@@ -85,17 +85,17 @@ func TestFillCasesCanReachTheirReference(t *testing.T) {
 		hashed := (total - sumOf(queues)) / float64(partitions)
 		for i, nodes := range c.queueNodes {
 			for _, node := range nodes {
-				room[node] -= queues[i] + hashed
+				free[node] -= queues[i] + hashed
 			}
 		}
 		for range partitions - len(queues) {
-			slices.Sort(room)
+			slices.Sort(free)
 			for node := placementNodes - 3; node < placementNodes; node++ {
-				room[node] -= hashed
+				free[node] -= hashed
 			}
 		}
-		if slices.Min(room) < -1 || slices.Max(room) > 1 {
-			t.Errorf("%+v leaves the nodes with room for %v bytes", c.fillCase, room)
+		if slices.Min(free) < -1 || slices.Max(free) > 1 {
+			t.Errorf("%+v leaves the nodes with %v free bytes", c.fillCase, free)
 		}
 	}
 }

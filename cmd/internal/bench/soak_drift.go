@@ -27,7 +27,7 @@ func comparedQuarters(windows []SoakWindow) (early, last []SoakWindow) {
 
 // drifts compares the peaks of memory and disk use, because snapshots, compactions and restarts make them sawtooths that
 // span several windows. A journal may be compacted early, or only after it has grown by a generation, so disk use has
-// that much more room. For times, it compares the medians of the windows, so that a short disturbance does not count.
+// that much more tolerance. For times, it compares the medians of the windows, so that a short disturbance does not count.
 func (f *Soak) drifts(windows []SoakWindow) (all []Drift) {
 	early, last := comparedQuarters(windows)
 	median := func(s spread) float64 { return s.Median }

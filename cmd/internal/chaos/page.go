@@ -89,8 +89,8 @@ func (p page) Lanes() (lanes []lane) {
 		rows[ring.NodeID(n+1)] = [][]band{nil}
 	}
 	for _, f := range withOutcome(p.Faults, Injected) {
-		hasRoom := func(row []band) bool { return len(row) == 0 || row[len(row)-1].Until <= f.From }
-		i := slices.IndexFunc(rows[f.Node], hasRoom)
+		fitsInto := func(row []band) bool { return len(row) == 0 || row[len(row)-1].Until <= f.From }
+		i := slices.IndexFunc(rows[f.Node], fitsInto)
 		if i < 0 {
 			i = len(rows[f.Node])
 			rows[f.Node] = append(rows[f.Node], nil)

@@ -116,7 +116,7 @@ func (o operator) applyImages() {
 	}
 }
 
-// correctRollout breaks a node and the archive. No machine has room for the archive's pod.
+// correctRollout breaks a node and the archive. No machine has capacity for the archive's pod.
 func (o operator) correctRollout() {
 	o.apply("image=understudy:1,env.UNDERSTUDY_IDLE_TIMEOUT=soon,archive.memory=1Ti")
 	o.await("a node to fail", func() bool { return strings.Contains(o.run("cat logs/db-?"), `UNDERSTUDY_IDLE_TIMEOUT="soon"`) })

@@ -166,7 +166,7 @@ func TestFullVolume(t *testing.T) {
 			t.Fatalf("%s has %d bytes: %v", key, len(got), err)
 		}
 	}
-	// A compaction since the restart may have made some room, which these writes use up.
+	// A compaction since the restart may have freed some space, which these writes use up.
 	written := 0
 	eventually(t, "a write to the full volume is refused", func() bool {
 		written++

@@ -22,7 +22,7 @@ func Width(w io.Writer) int {
 }
 
 // Wrap returns a label followed by text, in lines that fit into width and are indented by the label. It breaks no word. With
-// a width of zero, the result is one line, which suits scripts.
+// a width of zero, the result is one line, which scripts can parse.
 func Wrap(label, text string, width int) string {
 	if width == 0 {
 		return label + text

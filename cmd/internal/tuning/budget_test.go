@@ -45,18 +45,18 @@ func TestGarbageMakesWayForSockets(t *testing.T) {
 func TestRuntimeLimit(t *testing.T) {
 	shares := setup.DivideMemory(512 * mib)
 	usual := shares.RuntimeLimit()
-	withRoom := usual - shares.CommandBytes()
+	withReserve := usual - shares.CommandBytes()
 	for _, c := range []struct {
 		name                  string
 		container             int64
 		data, needed, outside int64
 		want                  int64
 	}{
-		{"idle", 0, 0, 10 * mib, 20 * mib, withRoom},
+		{"idle", 0, 0, 10 * mib, 20 * mib, withReserve},
 		{"little headroom", 0, shares.Data, usual - shares.Garbage - 20*mib, 20 * mib, usual - 10*mib},
 		{"full buffers and a burst of writes", 0, shares.Data + 20*mib, usual, 20 * mib, usual},
-		{"huge pages", 0, shares.Data, 300 * mib, shares.Process*3/4 + 5*mib, withRoom - 5*mib},
-		{"many huge pages", 0, shares.Data, 300 * mib, 500 * mib, withRoom - shares.Garbage/2},
+		{"huge pages", 0, shares.Data, 300 * mib, shares.Process*3/4 + 5*mib, withReserve - 5*mib},
+		{"many huge pages", 0, shares.Data, 300 * mib, 500 * mib, withReserve - shares.Garbage/2},
 		{"too much data that still leaves headroom", 0, 300 * mib, 320 * mib, 0, usual},
 		{"too much data", 0, 400 * mib, 440 * mib, 0, 550 * mib},
 		{"data that is still loading", 0, 0, 800 * mib, 0, 1000 * mib},

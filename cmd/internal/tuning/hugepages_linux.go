@@ -44,9 +44,9 @@ type mergeTimes map[uintptr]time.Time
 // hold logs and buffers to the system, which splits those pages again.
 const mergeInterval = time.Minute
 
-// A merge occupies a core, and stalls the threads that touch its page. So each is followed by a rest that is restFactor times
-// as long, up to longestRest.
-const restFactor, longestRest = 20, 100 * time.Millisecond
+// A merge occupies a core, and stalls the threads that touch its page. So each is followed by a pause that is pauseFactor times
+// as long, up to longestPause.
+const pauseFactor, longestPause = 20, 100 * time.Millisecond
 
 // mergeResident merges each huge page in an address range whose small pages are nearly all resident. Linux before 6.1 declines,
 // as does a kernel without a free huge page.
@@ -65,8 +65,8 @@ func (m mergeTimes) mergeResident(from, to uintptr) {
 			began := time.Now()
 			unix.Syscall(unix.SYS_MADVISE, at, hugePageBytes, unix.MADV_COLLAPSE)
 			m[at] = time.Now()
-			if rest := restFactor * time.Since(began); rest >= timerSlack { // otherwise the page was merged already
-				time.Sleep(min(rest, longestRest))
+			if pause := pauseFactor * time.Since(began); pause >= timerSlack { // otherwise the page was merged already
+				time.Sleep(min(pause, longestPause))
 			}
 		}
 	}

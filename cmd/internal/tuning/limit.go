@@ -88,8 +88,8 @@ func (l *MemoryLimit) choose(memory setup.ProcessMemory) int64 {
 		// The budget cannot hold this process. At the usual limit, it would do little else than collect garbage. It gets only
 		// a little headroom, because its machine may not have much more than the budget.
 		const leastHeadroomBytes = 16 * mib
-		roomy := memory.Needed + max(memory.Needed/4, leastHeadroomBytes)
-		return max(limit, min(roomy, l.highest))
+		withHeadroom := memory.Needed + max(memory.Needed/4, leastHeadroomBytes)
+		return max(limit, min(withHeadroom, l.highest))
 	}
 	// Huge pages keep memory resident that the runtime has returned to the system. If that takes the part of the share that
 	// covers the runtime's delays, the garbage collector gives up some of its headroom.
@@ -98,7 +98,7 @@ func (l *MemoryLimit) choose(memory setup.ProcessMemory) int64 {
 	// Garbage also makes way for the queues of sockets, as long as collections do not follow each other at once.
 	spare := max(limit-memory.Needed-l.shares.Garbage, 0)
 	sockets := min(l.socketBytes(), spare)
-	// The runtime grants an allocation even if it exceeds the limit, so garbage leaves room for a copy of the largest command.
+	// The runtime grants an allocation even if it exceeds the limit, so garbage leaves memory for a copy of the largest command.
 	// It keeps at least half of its remaining headroom, which at most doubles the rate of collections.
 	return limit - sockets - min(l.shares.CommandBytes(), (spare-sockets)/2)
 }

@@ -141,19 +141,19 @@ class App {
     if (violation.callouts) return this.revealCallouts(calloutsOf(run, violation))
     if (row) return view.show(violation.at, Math.min(view.span, this.around() * 4))
     const from = healed && healed < violation.at ? healed : violation.at - run.end / 10
-    const room = (violation.at - from) * 0.1
-    view.set(from - room, violation.at + room)
+    const margin = (violation.at - from) * 0.1
+    view.set(from - margin, violation.at + margin)
   }
 
-  // revealCallouts shows all callouts at once, with room for their labels. While the lanes do not fit
+  // revealCallouts shows all callouts at once, with space for their labels. While the lanes do not fit
   // into the window, it hides more of what the callouts do not concern.
   revealCallouts(list) {
     const { view, run, filter, drawing } = this
     const from = Math.min(...list.map((one) => one.from))
     const to = Math.max(...list.map((one) => one.from), list.at(-1).to, from + this.around())
     const share = Math.min(CALLOUT / view.width, 0.4)
-    const room = ((to - from) * share) / (1 - 2 * share)
-    view.set(from - room, to + room)
+    const margin = ((to - from) * share) / (1 - 2 * share)
+    view.set(from - margin, to + margin)
     const others = sortedLanes(run).filter((l) => list.every((one) => one.lane !== l.i))
     const hide = (client) => others.forEach((l) => l.client === client && filter.hiddenLanes.add(l.i))
     const steps = [() => hide(true)]

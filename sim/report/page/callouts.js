@@ -1,6 +1,6 @@
 // callouts: the labels on what a violation is about, such as a stale read and the write that it missed.
 
-// CALLOUT is the room, in px, that a label needs beside its subject.
+// CALLOUT is the space, in px, that a label needs beside its subject.
 const CALLOUT = 120
 
 // calloutsOf returns the callouts of a violation, with their times, lanes and groups.

@@ -189,10 +189,10 @@ function drawViolations(d) {
 function drawScroll(d) {
   const { c, p, view, layout } = d
   if (layout.height <= d.height) return
-  const room = d.height - AXIS
+  const available = d.height - AXIS
   c.fillStyle = p.muted
   c.globalAlpha = 0.6
-  c.fillRect(d.width - 5, AXIS + (view.scroll / layout.height) * room, 4, (d.height / layout.height) * room)
+  c.fillRect(d.width - 5, AXIS + (view.scroll / layout.height) * available, 4, (d.height / layout.height) * available)
   c.globalAlpha = 1
 }
 
@@ -209,7 +209,7 @@ function vertical(c, d, time, colour, dash, width) {
 }
 
 // flag draws a name beside x: on the right, or on the left if before is set. It changes sides if there
-// is no room, and returns the horizontal extent of the name.
+// is no space, and returns the horizontal extent of the name.
 function flag(d, x, text, colour, before = false, top = AXIS - 15) {
   const { c, p, view } = d
   c.font = '600 11px system-ui, sans-serif'

@@ -106,7 +106,7 @@ function drawLine(d, i, alpha, crowd) {
   d.lines.push([i, ...at])
 }
 
-// stroke draws a line, with an arrowhead if there is room for it.
+// stroke draws a line, with an arrowhead if there is space for it.
 function stroke(d, [x0, y0, x1, y1], head) {
   const { c } = d
   c.beginPath()

@@ -186,14 +186,14 @@ function outline(d, x, y, width, height) {
 // text is truncated instead, unless fewer than least px are available.
 function label(d, text, x0, x1, y, colour, font, least = 0) {
   const { c } = d
-  const room = x1 - x0 - 6
-  if (room < 8 || (least && room < least)) return false
+  const available = x1 - x0 - 6
+  if (available < 8 || (least && available < least)) return false
   c.font = font
   let width = c.measureText(text).width
-  if (width > room) {
+  if (width > available) {
     if (!least) return false
-    text = text.slice(0, Math.max(1, Math.floor((text.length * room) / width) - 1)) + '…'
-    width = room
+    text = text.slice(0, Math.max(1, Math.floor((text.length * available) / width) - 1)) + '…'
+    width = available
   }
   c.fillStyle = colour
   c.textAlign = 'left'

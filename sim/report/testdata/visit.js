@@ -191,7 +191,7 @@ function scrolls(p) {
   must(inSight(p.pointOf(app.selection.row)[1]), 'z leads to a lane out of sight')
   stage.style.maxHeight = '150px'
   app.resize()
-  must(inSight(p.pointOf(app.selection.row)[1]), 'with less room the selection is out of sight')
+  must(inSight(p.pointOf(app.selection.row)[1]), 'with less space the selection is out of sight')
   app.drawing.scrollBy(-1e4)
   const [band] = run.head.bands
   app.select({ band }, true)

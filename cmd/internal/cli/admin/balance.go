@@ -76,7 +76,7 @@ func newBalanceRun() *cobra.Command {
 
 One plan has only a few moves. With --wait, the command therefore plans again
 after they are complete, until the plan is empty. It fails if that takes more
-than %d plans, or if the cluster withdraws a move.`, maxPlans),
+than %d plans, or if the cluster cancels a move.`, maxPlans),
 	})
 }
 

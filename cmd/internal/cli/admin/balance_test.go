@@ -162,11 +162,11 @@ func TestMoveByHandMeetsAPlannedMove(t *testing.T) {
 	}
 }
 
-func TestBalanceWaitFailsIfAMoveIsWithdrawn(t *testing.T) {
+func TestBalanceWaitFailsIfAMoveIsCanceled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, r := newUnevenCluster(t)
 		c.undoes, r.json = true, true
-		if err := r.runBalance(t.Context()); !strings.Contains(fmt.Sprint(err), "withdrawn") || c.m.Epoch != 3 {
+		if err := r.runBalance(t.Context()); !strings.Contains(fmt.Sprint(err), "canceled or redirected") || c.m.Epoch != 3 {
 			t.Errorf("run: %v, after %d requests", err, c.m.Epoch-2)
 		}
 		owners := c.m.Owners[7]
@@ -174,12 +174,12 @@ func TestBalanceWaitFailsIfAMoveIsWithdrawn(t *testing.T) {
 		for _, e := range []ring.Exception{{Partition: 7, From: from, To: to}, {Partition: 7, To: owners[1]}} {
 			c.m.Balance.Exceptions = []ring.Exception{e}
 			c.m, _ = directory.Goal(c.m)
-			if err := r.editBalance(t.Context(), resetExceptions(nil)); !strings.Contains(fmt.Sprint(err), "withdrawn") {
+			if err := r.editBalance(t.Context(), resetExceptions(nil)); !strings.Contains(fmt.Sprint(err), "canceled or redirected") {
 				t.Errorf("reset of %+v: %v", e, err)
 			}
 		}
 		if strings.Contains(c.out.String(), `"done":true`) {
-			t.Errorf("a withdrawn move is reported as done:\n%s", &c.out)
+			t.Errorf("a canceled move is reported as done:\n%s", &c.out)
 		}
 	})
 }

@@ -37,7 +37,7 @@ func (r adminRun) editBalance(ctx context.Context, edit balanceEdit) error {
 }
 
 // runBalance carries out the plan. With --wait, it also carries out the plans that follow. It fails if the cluster
-// withdraws a move, because the next plan would request that move again.
+// cancels a move, because the next plan would request that move again.
 func (r adminRun) runBalance(ctx context.Context) error {
 	if r.wait == 0 || r.dryRun {
 		return r.editBalance(ctx, followPlan)
@@ -100,7 +100,7 @@ func (v clusterView) findCanceled(changes []status.BalanceChange) backlog {
 			return later.Partition == c.Partition && later.From == c.To
 		})
 		if !movesOn && !v.hasArrived(c) {
-			return backlog{canceled: true, activity: fmt.Sprintf("the move of partition %d to node %d was withdrawn or redirected "+
+			return backlog{canceled: true, activity: fmt.Sprintf("the move of partition %d to node %d was canceled or redirected "+
 				"by balancing, a failure or another command: see 'understudy status'", c.Partition, c.To)}
 		}
 	}

@@ -168,7 +168,7 @@ func (r adminRun) change(ctx context.Context, c directory.Command, nodes []strin
 		err = r.checkHeal(ctx, m, c)
 	case directory.Avoid, directory.Allow:
 	default:
-		err = r.checkRoom(ctx, m, c)
+		err = r.checkCapacity(ctx, m, c)
 	}
 	if err != nil {
 		return err

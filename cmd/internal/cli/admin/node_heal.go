@@ -16,7 +16,7 @@ func newNodeHeal() *cobra.Command {
 	return changesNodes(&directory.Command{Kind: directory.Heal}, "the replicas of the nodes are rebuilt", &cobra.Command{
 		Use:   "heal NODE...",
 		Short: "Rebuild the replicas of failed nodes even if that fills other nodes",
-		Long: fmt.Sprintf(`Automatic healing stops at %.0f%% of a node's memory limit or disk space, to leave room for
+		Long: fmt.Sprintf(`Automatic healing stops at %.0f%% of a node's memory limit or disk space, to leave headroom for
 writes. This command lets the replicas of the given failed nodes use the rest. A full node
 makes all its partitions reject new data, so add or replace a node instead if you can.
 
@@ -35,7 +35,7 @@ func (r adminRun) checkHeal(ctx context.Context, m ring.Map, c directory.Command
 			return fmt.Errorf("node %d is working, so its replicas need no healing: name the failed node, which 'understudy status' shows", id)
 		}
 	}
-	return r.checkRoom(ctx, m, c)
+	return r.checkCapacity(ctx, m, c)
 }
 
 // untilHealed is [clusterView.untilReplicated], but describes the moves. It does not wait for mere rebalancing.

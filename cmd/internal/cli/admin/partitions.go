@@ -114,7 +114,7 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 	}
 	v := observe(ctx, r.cluster)
 	if count := requestedCount(next); count != m.Partitions() && !m.Resizing() {
-		if err := checkResizeRoom(m, count, v); err != nil {
+		if err := checkResizeCapacity(m, count, v); err != nil {
 			return err
 		}
 	}
@@ -205,9 +205,9 @@ func (r adminRun) awaitLevel(ctx context.Context, level uint64) (m ring.Map, rea
 	}
 }
 
-// checkResizeRoom refuses a count for which a node has no room. The directory group cannot do that, because it knows
+// checkResizeCapacity refuses a count for which a node has no capacity. The directory group cannot do that, because it knows
 // no sizes.
-func checkResizeRoom(m ring.Map, count int, v clusterView) error {
+func checkResizeCapacity(m ring.Map, count int, v clusterView) error {
 	var sizes []string
 	for _, s := range controller.ResizeShortages(m, count, v.Answers) {
 		sizes = append(sizes, s.Sizes)

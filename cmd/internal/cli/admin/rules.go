@@ -130,7 +130,7 @@ func (r adminRun) editRules(ctx context.Context, c directory.Command) error {
 			added = append(added, rule.Prefix)
 		}
 	}
-	preview, err := r.checkRuleRoom(ctx, next, added)
+	preview, err := r.checkRuleCapacity(ctx, next, added)
 	if err != nil {
 		return err
 	}
@@ -144,9 +144,9 @@ func (r adminRun) editRules(ctx context.Context, c directory.Command) error {
 	return r.showRules(ctx)
 }
 
-// checkRuleRoom describes the rules of the map next, and fails unless the keys of the added prefixes fit. The directory
+// checkRuleCapacity describes the rules of the map next, and fails unless the keys of the added prefixes fit. The directory
 // group cannot check that, because it knows no sizes.
-func (r adminRun) checkRuleRoom(ctx context.Context, next ring.Map, added []string) (rulesStatus, error) {
+func (r adminRun) checkRuleCapacity(ctx context.Context, next ring.Map, added []string) (rulesStatus, error) {
 	for end := time.Now().Add(r.Timeout); ; {
 		preview := newRulesStatus(observe(ctx, measuringNodes{r.cluster, added}).withMap(next))
 		isMeasured := true

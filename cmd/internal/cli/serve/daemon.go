@@ -84,7 +84,7 @@ func (o *asyncWriter) run() {
 func (o *asyncWriter) Write(line []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if room := cap(o.lines) - len(o.lines); room < 2 { // one slot is reserved for the notice about dropped lines
+	if free := cap(o.lines) - len(o.lines); free < 2 { // one slot is reserved for the notice about dropped lines
 		o.lost++
 		return len(line), nil
 	}

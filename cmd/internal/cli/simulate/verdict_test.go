@@ -34,7 +34,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-// A report has no room for a violation of linearizability after many other violations.
+// A report has no space for a violation of linearizability after many other violations.
 func TestVerdictNamesLateFailure(t *testing.T) {
 	r := cluster.Report{
 		Verdict: check.Violated, Violations: []check.Violation{{Check: check.FreshReads}},

@@ -9,7 +9,7 @@ import (
 )
 
 // carryBallast fills the memory of the nodes before the first lasting fault, and deletes that data once the fault has begun.
-// The faulty node may miss the deletion and stay full. The other nodes have room, so an OOM reply is no longer service.
+// The faulty node may miss the deletion and stay full. The other nodes have free memory, so an OOM reply is no longer service.
 func (a *applications) carryBallast(c *driver.Client) {
 	const keysPerNode, maxKeys = 16, 200
 	c.Timeout = questionTimeout

@@ -165,7 +165,7 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 		if strings.Contains(refusal, busyWithBackup) {
 			b.busyNodes = append(b.busyNodes, c.ConnectedTo)
 		}
-		return strings.Contains(refusal, noRoomForBackup)
+		return strings.Contains(refusal, noMemoryForBackup)
 	}
 	call.Outcome, call.Error = driver.Succeeded, ""
 	c.Report.Succeeded[call.Command]++
@@ -210,7 +210,7 @@ func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
 // These are parts of the errors with which a node refuses a backup.
 const (
 	busyWithBackup     = "already sending a backup"
-	noRoomForBackup    = "but this node can spare only"
+	noMemoryForBackup  = "but this node can spare only"
 	spoolFile          = ".understudy-spool-"
 	stoppedBackup      = "context canceled" // the node is shutting down
 	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
@@ -219,7 +219,7 @@ const (
 // isBackupRefusal reports whether docs/backup-reference.md allows an error that arrives after the given time.
 func isBackupRefusal(text string, after time.Duration) bool {
 	const shortestStall = 45 * time.Second // the stall timeout of a minute, measured by a fast clock
-	for _, allowed := range []string{busyWithBackup, noRoomForBackup, stoppedBackup, disconnectedBackup, "LOADING"} {
+	for _, allowed := range []string{busyWithBackup, noMemoryForBackup, stoppedBackup, disconnectedBackup, "LOADING"} {
 		if strings.Contains(text, allowed) {
 			return true
 		}

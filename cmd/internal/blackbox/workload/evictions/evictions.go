@@ -87,7 +87,7 @@ func (w *writer) finish() {
 		return
 	}
 	for range valuesPerLimit {
-		w.expectRoom(w.write())
+		w.expectWrites(w.write())
 	}
 	var reads []driver.Command
 	for _, k := range w.keys {
@@ -141,8 +141,8 @@ func (w *writer) observe(k *key, r driver.Result) {
 	}
 }
 
-// expectRoom checks the results of writes to the healed cluster.
-func (w *writer) expectRoom(results []driver.Result) {
+// expectWrites checks the results of writes to the healed cluster.
+func (w *writer) expectWrites(results []driver.Result) {
 	for _, r := range results {
 		if !r.OK() && strings.Contains(string(r.Text), "OOM") {
 			w.Failf(CacheMakesRoom, "a write was refused although keys could be evicted: %s", r.Text)

@@ -31,7 +31,7 @@ func TestObservations(t *testing.T) {
 func TestRefusalAfterHealing(t *testing.T) {
 	full := drivertest.CannedCluster{"SET": "-OOM command not allowed when used memory > 'maxmemory'."}
 	failed := drivertest.AgainstCanned(t, full, conditions, func(c *driver.Client) {
-		(&writer{Client: c}).expectRoom(c.Pipeline(driver.Write("SET", "k", 1)))
+		(&writer{Client: c}).expectWrites(c.Pipeline(driver.Write("SET", "k", 1)))
 	})
 	if failed != CacheMakesRoom {
 		t.Errorf("the check %q failed", failed)

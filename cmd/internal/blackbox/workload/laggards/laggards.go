@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory has room. Without room, they delay
+// LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory is free. Otherwise they delay
 // others only until they are closed. A fast client is never closed (docs/limits.md).
 const LaggardsHarmNobody = "laggards-harm-nobody"
 
@@ -25,8 +25,8 @@ const (
 	usualTime = 1500 * time.Millisecond
 	// startTime is more than the first leaders hold back pops.
 	startTime = 3 * time.Second
-	// roomyTime is the shortest time for which the laggards hold little.
-	roomyTime = 2 * slowTime
+	// calmTime is the shortest time for which the laggards hold little.
+	calmTime = 2 * slowTime
 	// shortestPause and longestPause limit how much longer that time is in a run with long pauses.
 	shortestPause, longestPause = time.Minute, 3 * time.Minute
 	// hogs is how many laggards then hold much. A node may have to close one before it reads enough of the next.
@@ -65,14 +65,14 @@ func Run(base *driver.Workload) {
 	}
 	w.Sleep(startTime)
 	longPause := shortestPause + time.Duration(w.Rand.Int64N(int64(longestPause-shortestPause)))
-	w.hogsAt = w.Now() + roomyTime
+	w.hogsAt = w.Now() + calmTime
 	earlyHogs := 0
 	switch w.Rand.IntN(4) {
 	case 0: // the pauses are short
 	case 1:
 		w.hogsAt += longPause
 		w.Spawn(w.options, w.hogEarly)
-		w.Sleep(longPause + roomyTime)
+		w.Sleep(longPause + calmTime)
 		earlyHogs = 1
 	default:
 		w.hogsAt += longPause
@@ -104,7 +104,7 @@ func (w *workload) startLaggards() {
 func (w *workload) announce(c *driver.Client) {
 	const bytes = 30 << 20
 	if c.Connect() && c.Transmit(fmt.Appendf(nil, "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n", bytes)) {
-		w.Sleep(w.hogsAt - roomyTime - w.Now()) // the bytes of minutes would fill the smallest memory
+		w.Sleep(w.hogsAt - calmTime - w.Now()) // the bytes of minutes would fill the smallest memory
 		w.trickle(c, w.hogsAt)
 		if !staysOpen(c) {
 			w.Failf(LaggardsHarmNobody, "client %s was closed although it had sent only a few bytes of its command", c.Name)

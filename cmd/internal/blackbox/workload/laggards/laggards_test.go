@@ -17,7 +17,7 @@ func TestJudge(t *testing.T) {
 	}{
 		{"a prompt step", step{period: taking(0, time.Millisecond), ok: true}, ""},
 		{"a wait until the hogs are closed", step{period: taking(hogsAt, hogs*slowTime), ok: true}, ""},
-		{"a wait while memory has room", step{period: taking(0, slowTime), ok: true}, LaggardsHarmNobody},
+		{"a wait while memory is free", step{period: taking(0, slowTime), ok: true}, LaggardsHarmNobody},
 		{"a wait for hogs that stay", step{period: taking(hogsAt, crowdedTime+slowTime), ok: true}, LaggardsHarmNobody},
 		{"an error", step{period: taking(hogsAt, 0)}, LaggardsHarmNobody},
 		{"a closed connection", step{period: taking(hogsAt, 0), lost: true}, LaggardsHarmNobody},

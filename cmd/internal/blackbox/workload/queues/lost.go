@@ -11,10 +11,10 @@ import (
 // says that "an element is lost if the client or its node dies between the pop and the reply", unless the pop moves it.
 // Each lost element must be matched with a pop that can have taken it, and no pop with more elements than its count.
 func (c *queueCheck) checkLost() {
-	m := lossMatching{queueCheck: c, blamed: map[popRoom][]*queuePush{}}
+	m := lossMatching{queueCheck: c, blamed: map[popSlot][]*queuePush{}}
 	for _, push := range c.pushes {
 		isLost := c.takerOf[push.queueItem] == nil && (push.OK() || slices.Contains(c.moved, push.element))
-		if isLost && !m.blame(push, map[popRoom]bool{}) {
+		if isLost && !m.blame(push, map[popSlot]bool{}) {
 			c.failf(QueuesDeliverOnce, push.Ended, "%s left %s, but no command returned it, and no command with an unknown outcome "+
 				"can have taken it beside the other lost elements", push.element, push.key)
 		}
@@ -24,35 +24,35 @@ func (c *queueCheck) checkLost() {
 // A lossMatching assigns lost elements to pops.
 type lossMatching struct {
 	*queueCheck
-	blamed map[popRoom][]*queuePush
+	blamed map[popSlot][]*queuePush
 }
 
-// A popRoom is the capacity of a pop to explain lost elements. A pop that reads each of its keys has one room per key.
-// Other pops have one room, whose key is empty.
-type popRoom struct {
+// A popSlot is the capacity of a pop to explain lost elements. A pop that reads each of its keys has one slot per key.
+// Other pops have one slot, whose key is empty.
+type popSlot struct {
 	pop *queuePop
 	key string
 }
 
 // blame assigns a lost element to a pop, and reports whether that was possible. It searches for an augmenting path, so
-// it may reassign other elements. It tries each room only once.
-func (m lossMatching) blame(push *queuePush, tried map[popRoom]bool) bool {
+// it may reassign other elements. It tries each slot only once.
+func (m lossMatching) blame(push *queuePush, tried map[popSlot]bool) bool {
 	for _, pop := range m.silentTakers(push) {
-		room := popRoom{pop: pop}
+		slot := popSlot{pop: pop}
 		if pop.readsEachKey {
-			room.key = push.key
+			slot.key = push.key
 		}
-		if tried[room] {
+		if tried[slot] {
 			continue
 		}
-		tried[room] = true
-		if len(m.blamed[room]) < pop.count {
-			m.blamed[room] = append(m.blamed[room], push)
+		tried[slot] = true
+		if len(m.blamed[slot]) < pop.count {
+			m.blamed[slot] = append(m.blamed[slot], push)
 			return true
 		}
-		for i, other := range m.blamed[room] {
+		for i, other := range m.blamed[slot] {
 			if m.blame(other, tried) {
-				m.blamed[room][i] = push
+				m.blamed[slot][i] = push
 				return true
 			}
 		}

@@ -27,8 +27,8 @@ const (
 	SlotsConverge = "slots-converge"
 )
 
-// surveyPause is the least time between two surveys. A node forwards commands for a second after a leader change.
-const surveyPause = 500 * time.Millisecond
+// inspectionPause is the least time between two inspections. A node forwards commands for a second after a leader change.
+const inspectionPause = 500 * time.Millisecond
 
 // A slotMap has the ranges of slots in ascending order. Adjacent ranges have different masters.
 type slotMap []slotRange

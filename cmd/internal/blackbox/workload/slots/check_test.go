@@ -48,7 +48,7 @@ func TestSumsAreChecked(t *testing.T) {
 		replies := maps.Clone(replies)
 		replies[test.command] = test.reply
 		drivertest.AgainstCanned(t, replies, driver.Conditions{}, func(c *driver.Client) {
-			s := sumSurvey{Client: c}
+			s := sumInspection{Client: c}
 			defer s.disconnect()
 			if got := s.problemOfKeys(); !strings.Contains(got, test.want) || (test.want == "" && got != "") {
 				t.Errorf("%s returns %q: the problem is %q", test.command, test.reply, got)

@@ -240,8 +240,8 @@ func (s *slots) checkAll(c *driver.Client) {
 	}
 	var violations []check.Violation
 	c.Eventually(func() bool {
-		c.Sleep(surveyPause)
-		violations = checkSlotViews(surveySlots(c, keys), keys, c.Now())
+		c.Sleep(inspectionPause)
+		violations = checkSlotViews(inspectSlots(c, keys), keys, c.Now())
 		return violations == nil
 	})
 	c.Fail(violations...)
@@ -251,12 +251,12 @@ func (s *slots) checkAll(c *driver.Client) {
 	c.Require(s.redirected || len(c.Nodes()) == 1, "no command was redirected")
 }
 
-// surveySlots asks each running node for its maps, and where it sends commands on some keys.
-func surveySlots(surveyor *driver.Client, keys []string) (views []slotView) {
-	for _, node := range surveyor.Nodes() {
-		master := surveyor.NewClient(driver.Options{Steady: true, Address: func() string { return node.Address }})
-		replica := surveyor.NewClient(driver.Options{Steady: true, Address: func() string { return node.ReplicaAddress }})
-		view := slotView{Node: node, isStatic: surveyor.Conditions.Static, isStrict: surveyor.Conditions.StrictCluster, redirects: map[string][]string{}}
+// inspectSlots asks each running node for its maps, and where it sends commands on some keys.
+func inspectSlots(inspector *driver.Client, keys []string) (views []slotView) {
+	for _, node := range inspector.Nodes() {
+		master := inspector.NewClient(driver.Options{Steady: true, Address: func() string { return node.Address }})
+		replica := inspector.NewClient(driver.Options{Steady: true, Address: func() string { return node.ReplicaAddress }})
+		view := slotView{Node: node, isStatic: inspector.Conditions.Static, isStrict: inspector.Conditions.StrictCluster, redirects: map[string][]string{}}
 		if view.readMaps(master) && view.readMaps(replica) {
 			view.counts = readReplicaCounts(master, view.ports[0])
 			view.readRedirects(master, replica, keys)

@@ -23,8 +23,8 @@ func checkSums(c *driver.Client) {
 	}
 	var problem string
 	addsUp := c.Eventually(func() bool {
-		c.Sleep(surveyPause)
-		s := sumSurvey{Client: c}
+		c.Sleep(inspectionPause)
+		s := sumInspection{Client: c}
 		defer s.disconnect()
 		problem = cmp.Or(s.problemOfKeys(), s.problemOfSubscribers())
 		return problem == ""
@@ -34,25 +34,25 @@ func checkSums(c *driver.Client) {
 	}
 }
 
-// A sumSurvey uses new connections that never show that they belong to a cluster client.
-type sumSurvey struct {
+// A sumInspection uses new connections that never show that they belong to a cluster client.
+type sumInspection struct {
 	*driver.Client
 	opened []*driver.Client
 }
 
-func (s *sumSurvey) open(address string) *driver.Client {
+func (s *sumInspection) open(address string) *driver.Client {
 	c := s.NewClient(driver.Options{Steady: true, Address: func() string { return address }})
 	s.opened = append(s.opened, c)
 	return c
 }
 
-func (s *sumSurvey) disconnect() {
+func (s *sumInspection) disconnect() {
 	for _, c := range s.opened {
 		c.Disconnect()
 	}
 }
 
-func (s *sumSurvey) problemOfKeys() string {
+func (s *sumInspection) problemOfKeys() string {
 	masters := readSlotMap(s.open(driver.Pick(s.Rand, s.Nodes()).Address), "SLOTS")
 	whole := s.Do(driver.Read("KEYS", "*"))
 	if masters == nil || !whole.OK() {
@@ -95,7 +95,7 @@ func scanAll(c *driver.Client) (keys []string) {
 }
 
 // problemOfSubscribers subscribes at two random ports, and requires that each port counts only its own subscribers.
-func (s *sumSurvey) problemOfSubscribers() string {
+func (s *sumInspection) problemOfSubscribers() string {
 	var addresses []string
 	for _, node := range s.Nodes() {
 		addresses = append(addresses, node.Address, node.ReplicaAddress)

@@ -109,7 +109,7 @@ func (t *twins) beginFamily() {
 	g.Shuffle(len(g.Groups), func(i, j int) { g.Groups[i], g.Groups[j] = g.Groups[j], g.Groups[i] })
 	g.Groups = g.Groups[:2]
 	g.Size, g.Prefix, g.Databases = draw.OneOf(g, 3, 3, 8, 8, 30), twinPlaceholder, twinDatabases
-	if roomy := c.Conditions.MemoryBytes == 0 && c.Conditions.VolumeBytes == 0; roomy && g.OneIn(10) {
+	if isUnlimited := c.Conditions.MemoryBytes == 0 && c.Conditions.VolumeBytes == 0; isUnlimited && g.OneIn(10) {
 		g.Size = 700
 	}
 	g.Lifetime = func() int64 { return twinLifetime * (1 + g.Int64N(2)) }

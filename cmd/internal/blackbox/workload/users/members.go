@@ -121,9 +121,9 @@ func (m *member) try(account *account, area string) {
 	m.recordSteps(w, began, steps, m.Send(w, commands...))
 }
 
-// survey reads from every area and then writes to every area, beginning with a given one. It covers the node's fast
+// visitAreas reads from every area and then writes to every area, beginning with a given one. It covers the node's fast
 // paths, which answer short reads directly and merge consecutive writes into one request.
-func (m *member) survey(account *account, first string) {
+func (m *member) visitAreas(account *account, first string) {
 	if !m.logIn(account) {
 		return
 	}
@@ -160,7 +160,7 @@ func (m *member) accompany(a *administrator) {
 			m.account.sight(observer)
 		}
 		if m.Rand.IntN(4) == 0 {
-			m.survey(a.account, driver.Pick(m.Rand, userAreas))
+			m.visitAreas(a.account, driver.Pick(m.Rand, userAreas))
 		} else {
 			m.try(a.account, driver.Pick(m.Rand, userAreas))
 		}

@@ -114,12 +114,12 @@ func (a *administrator) work() {
 			a.changeDuringWait(area)
 		case n < 4:
 			a.member.tryAcrossChange(a.account, area, func(command string) { a.change(area, command) })
-			a.member.survey(a.account, area)
+			a.member.visitAreas(a.account, area)
 		case n < 6:
 			a.member.try(a.account, area)
 			a.change(area, driver.Pick(a.Rand, []string{"", "other", "other", "get", "rpush", "mset", "publish", "eval"}))
 			if a.Rand.IntN(2) == 0 {
-				a.member.survey(a.account, area)
+				a.member.visitAreas(a.account, area)
 			}
 			a.member.try(a.account, area)
 		case n < 7:

@@ -11,9 +11,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// checkRoom refuses a drain or removal if the other nodes have no room for the replicas. The directory group
+// checkCapacity refuses a drain or removal if the other nodes have no capacity for the replicas. The directory group
 // cannot do that, because it knows no sizes. Any other change is accepted with a warning, and its moves wait.
-func (r adminRun) checkRoom(ctx context.Context, m ring.Map, c directory.Command) error {
+func (r adminRun) checkCapacity(ctx context.Context, m ring.Map, c directory.Command) error {
 	next, refusal := directory.Apply(m, c)
 	if refusal != nil || next.Epoch == m.Epoch { // the directory group will refuse the command, or has already applied it
 		return nil

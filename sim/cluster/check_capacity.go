@@ -58,7 +58,7 @@ func (r *run) limitOf(id ring.NodeID) int {
 
 func (r *run) runs(id ring.NodeID) bool { return slices.Contains(r.servers, actors.NodeID(id)) }
 
-// nothingFits reports whether replicas or keys have yet to move, and the memory limit leaves room for none of them.
+// nothingFits reports whether replicas or keys have yet to move, and the memory limit admits none of them.
 func (r *run) nothingFits() bool {
 	m := r.newestMap()
 	goal, err := directory.Goal(m)
@@ -80,7 +80,7 @@ func (r *run) nothingFits() bool {
 	return waiting && (!m.Resizing() || r.keysCannotFit(m))
 }
 
-// replicaFits reports whether a server has room for a replica of partition p, beside the replicas that it has.
+// replicaFits reports whether a server has capacity for a replica of partition p, beside the replicas that it has.
 func (r *run) replicaFits(m, goal ring.Map, p int, id ring.NodeID) bool {
 	limit, held := r.limitOf(id), r.loadsOf(m.Owners)
 	after := held[id] + r.partitionBytes(p)
@@ -108,7 +108,7 @@ func (r *run) replicaFits(m, goal ring.Map, p int, id ring.NodeID) bool {
 	case m.Spare(p):
 		return true
 	case !isRequested && slices.ContainsFunc(m.Members, isLost) && slices.ContainsFunc(r.servers, fillsLater):
-		if !needed { // the lost replicas have the first claim to the room
+		if !needed { // the lost replicas have the first claim to the capacity
 			after = max(after, r.loadsOf(goal.Owners)[id])
 		}
 		return 100*after <= healedPercent*limit
