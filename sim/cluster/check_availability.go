@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// While servers are absent, the healthy core must serve every client. The check follows each lane of the workload, and
+// While servers are absent, the healthy core must serve every client. The check follows each thread of the workload, and
 // adds callers that use every partition and feature all the time (see workload_callers.go). Each of them has a [wait].
 
 const (
@@ -78,10 +78,10 @@ func (p Pauses) String() string {
 // A wait measures for how long one caller has not been served.
 type wait struct {
 	*availability
-	name    string
-	ofLane  bool
-	waiting bool
-	since   time.Duration // when it began to wait, or was last served
+	name     string
+	ofThread bool
+	waiting  bool
+	since    time.Duration // when it began to wait, or was last served
 	// earlier is how long it has waited for calls that failed since it was last served.
 	earlier time.Duration
 }
@@ -95,7 +95,7 @@ func (a *availability) newWait(format string, args ...any) *wait {
 
 // guaranteed reports whether the caller is waiting, and the guarantee applies to it.
 func (w *wait) guaranteed() bool {
-	return w.waiting && w.period != nil && !(w.ofLane && w.period.belowLevel)
+	return w.waiting && w.period != nil && !(w.ofThread && w.period.belowLevel)
 }
 
 // begin starts the wait, unless it has started.
@@ -129,7 +129,7 @@ func (w *wait) served() {
 
 // watchService begins the period in which the guarantee applies.
 func (r *run) watchService() {
-	if len(r.absent) == 0 || len(r.lanes) == 0 { // the program that uses a live cluster checks its own clients
+	if len(r.absent) == 0 || len(r.threads) == 0 { // the program that uses a live cluster checks its own clients
 		return
 	}
 	if r.monitor.healed && r.linksStall() {
@@ -178,7 +178,7 @@ func (r *run) endService() {
 		w.measure()
 	}
 	r.service.period = nil
-	r.service.waits = slices.DeleteFunc(r.service.waits, func(w *wait) bool { return !w.ofLane }) // the callers stop
+	r.service.waits = slices.DeleteFunc(r.service.waits, func(w *wait) bool { return !w.ofThread }) // the callers stop
 	for _, stop := range r.service.stops {
 		stop()
 	}
@@ -249,31 +249,31 @@ func (r *run) checkServiceWithoutAbsent() {
 	r.endService()
 }
 
-func (a *availability) newLaneWait(client actors.Ref, lane int) *wait {
-	w := a.newWait("client %d, in lane %d of the workload,", clientOf(client.Node), lane)
-	w.ofLane = true
+func (a *availability) newThreadWait(client actors.Ref, thread int) *wait {
+	w := a.newWait("client %d, in thread %d of the workload,", clientOf(client.Node), thread)
+	w.ofThread = true
 	return w
 }
 
-// updateWait starts a lane's wait if it has operations in flight, unless one of them is a blocking command.
-func (l *lane) updateWait() {
-	if l.idle() || slices.ContainsFunc(l.running, func(e *operation) bool { return e.blocks }) {
-		l.wait.suspend()
+// updateWait starts a thread's wait if it has operations in flight, unless one of them is a blocking command.
+func (t *thread) updateWait() {
+	if t.idle() || slices.ContainsFunc(t.running, func(e *operation) bool { return e.blocks }) {
+		t.wait.suspend()
 	} else {
-		l.wait.begin()
+		t.wait.begin()
 	}
 }
 
 // noteOutcome records whether an operation that has ended was served. A failure ends the wait too, so it must not
 // happen once service is steady.
-func (l *lane) noteOutcome(e *operation, c *router.Call) {
-	period := l.wait.period
+func (t *thread) noteOutcome(e *operation, c *router.Call) {
+	period := t.wait.period
 	switch {
 	case e.blocks || e.cancelled:
-	case c.Err == nil || failedWith(c, router.Invalid) || wasDenied(c) || l.mayEndWithDeniedWrite(e):
-		l.wait.served()
-	case l.wait.guaranteed() && period.steady < serviceLimit && l.wait.since > period.from+serviceLimit:
-		l.fail(check.Availability, fmt.Sprintf("a call of client %d failed long after a lasting fault began\nrequest: %v", l.clientNumber(), c))
+	case c.Err == nil || failedWith(c, router.Invalid) || wasDenied(c) || t.mayEndWithDeniedWrite(e):
+		t.wait.served()
+	case t.wait.guaranteed() && period.steady < serviceLimit && t.wait.since > period.from+serviceLimit:
+		t.fail(check.Availability, fmt.Sprintf("a call of client %d failed long after a lasting fault began\nrequest: %v", t.clientNumber(), c))
 	}
-	l.updateWait()
+	t.updateWait()
 }

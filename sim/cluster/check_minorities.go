@@ -84,7 +84,7 @@ func (r *run) lastingMinority(at time.Duration) (m minority) {
 
 // watchMinorities writes to every partition, each time in another way, whenever a minority has been faulty for long enough.
 func (r *run) watchMinorities() {
-	if len(r.lanes) == 0 || r.plan.Duration <= containLimit { // the program that uses a live cluster checks its own clients
+	if len(r.threads) == 0 || r.plan.Duration <= containLimit { // the program that uses a live cluster checks its own clients
 		return
 	}
 	chance := r.world.Stream("writes beside a minority")

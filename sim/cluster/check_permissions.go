@@ -82,11 +82,11 @@ func scriptWasDenied(c *router.Call) bool {
 	return isDenied
 }
 
-func (l *lane) checkPermissions(e *operation, c *router.Call) {
-	if l.user != nil {
-		l.user.checkOutcome(e, c)
+func (t *thread) checkPermissions(e *operation, c *router.Call) {
+	if t.user != nil {
+		t.user.checkOutcome(e, c)
 	} else if wasDenied(c) || scriptWasDenied(c) {
-		l.fail(check.UsersServed, fmt.Sprintf("client %d was denied a call, although it has the secret\nrequest: %v", l.clientNumber(), c))
+		t.fail(check.UsersServed, fmt.Sprintf("client %d was denied a call, although it has the secret\nrequest: %v", t.clientNumber(), c))
 	}
 }
 
@@ -111,9 +111,9 @@ func (u *user) checkOutcome(e *operation, c *router.Call) {
 
 // mayEndWithDeniedWrite reports whether a read may fail early, because it shares a request with a write. A user who may not write
 // cannot find out whether that request has run.
-func (l *lane) mayEndWithDeniedWrite(e *operation) bool {
+func (t *thread) mayEndWithDeniedWrite(e *operation) bool {
 	cannotWrite := func(p *permissions) bool { return p.reader || p.deleted }
-	return l.user != nil && e.pipelined && e.onlyReads() && l.user.anyVersionSince(e.began, cannotWrite)
+	return t.user != nil && e.pipelined && e.onlyReads() && t.user.anyVersionSince(e.began, cannotWrite)
 }
 
 // withoutWithheld omits the operations that a client may have replaced by markers, because a full node had refused its upload.

@@ -4,7 +4,7 @@
 // until the cluster is idle, and report. The monitor translates the events of the simulated world into calls of package
 // check. The prefix of a file's name gives its role:
 //
-//   - workload: what clients do while faults are injected. A lane submits the operations and records their outcomes.
+//   - workload: what clients do while faults are injected. A thread submits the operations and records their outcomes.
 //     Some of these files also have their feature's drills.
 //   - fault: the injection of a plan's strikes.
 //   - drill: a fixed sequence of calls and faults with an exact expected outcome, which runs on the healed cluster.

@@ -87,18 +87,18 @@ func (r *run) checkWaitersServed() {
 		}
 		return slices.ContainsFunc(e.sources(), hasElements)
 	}
-	for _, l := range r.lanes {
-		for !l.idle() && !r.over() {
-			e := l.running[0]
-			done := func() bool { return !slices.Contains(l.running, e) }
+	for _, t := range r.threads {
+		for !t.idle() && !r.over() {
+			e := t.running[0]
+			done := func() bool { return !slices.Contains(t.running, e) }
 			if !r.eventually(healLimit, func() bool { return done() || !canGoOn(e) }) {
-				r.failf(check.WaitersServed, "client %d is still blocked %v after healing, although an element is available\nrequest: %v", l.clientNumber(), healLimit, e.call)
+				r.failf(check.WaitersServed, "client %d is still blocked %v after healing, although an element is available\nrequest: %v", t.clientNumber(), healLimit, e.call)
 			}
 			if e.wait == 0 {
-				l.cancel(e)
+				t.cancel(e)
 			}
 			if !r.waitFor(done, drainLimit) {
-				r.failf(check.WaitersServed, "client %d is still blocked %v after its timeout\nrequest: %v", l.clientNumber(), drainLimit, e.call)
+				r.failf(check.WaitersServed, "client %d is still blocked %v after its timeout\nrequest: %v", t.clientNumber(), drainLimit, e.call)
 				return
 			}
 		}

@@ -137,7 +137,7 @@ func TestServedInMidMove(t *testing.T) {
 	r := elasticRun(t, plan.FromMembers, "{at: 1s, kind: replace, target: leader of 0}")
 	r.plan.Cluster.Partitions, r.plan.Cluster.Replication, r.plan.Duration = 1, 1, 2*time.Second
 	r.build(nil)
-	r.lanes = nil // without a workload, the client has not learned the new leader
+	r.threads = nil // without a workload, the client has not learned the new leader
 	r.start()
 	const newcomer actors.NodeID = 5
 	arrived := func() bool {

@@ -332,24 +332,24 @@ func (r *run) slowNode(_ *plan.Strike, n actors.NodeID) func() {
 	return func() { r.world.SetCost(n, r.cost(n)) }
 }
 
-// crashClient ends the process of a client. A new process later replaces it and continues its lanes.
+// crashClient ends the process of a client. A new process later replaces it and continues its threads.
 func (r *run) crashClient(_ *plan.Strike, c actors.NodeID) func() {
 	r.world.Crash(c)
-	for _, l := range r.lanes {
-		if l.client.Node == c {
-			l.abandon()
+	for _, t := range r.threads {
+		if t.client.Node == c {
+			t.abandon()
 		}
 	}
 	return func() { r.world.Restart(c) }
 }
 
 // closeClient asks a client to shut down, and ends its process when it has. By then it must have ended every call that it
-// had received. Calls that the lanes submit meanwhile are lost with the process.
+// had received. Calls that the threads submit meanwhile are lost with the process.
 func (r *run) closeClient(s *plan.Strike, c actors.NodeID) func() {
 	var open []*operation
-	for _, l := range r.lanes {
-		if l.client.Node == c {
-			open = append(open, l.running...)
+	for _, t := range r.threads {
+		if t.client.Node == c {
+			open = append(open, t.running...)
 		}
 	}
 	for _, e := range open {
@@ -363,10 +363,10 @@ func (r *run) closeClient(s *plan.Strike, c actors.NodeID) func() {
 			r.crashClient(s, c)
 		}
 	}
-	r.world.Send(r.laneRouter(c), router.Shut{Done: func() {
-		for _, l := range r.lanes {
-			if i := slices.IndexFunc(l.running, func(e *operation) bool { return slices.Contains(open, e) }); i >= 0 {
-				r.failf(check.Progress, "client %d was closed without ending a call\nrequest: %v", clientOf(c), l.running[i].call)
+	r.world.Send(r.threadRouter(c), router.Shut{Done: func() {
+		for _, t := range r.threads {
+			if i := slices.IndexFunc(t.running, func(e *operation) bool { return slices.Contains(open, e) }); i >= 0 {
+				r.failf(check.Progress, "client %d was closed without ending a call\nrequest: %v", clientOf(c), t.running[i].call)
 			}
 		}
 		r.world.After(0, end)

@@ -91,11 +91,11 @@ func (r *run) findUnfinishedResize() error {
 
 // choosePartitions adapts a scan, a swap or a flush of one partition to a cluster in which keys move. The operation
 // goes to all partitions instead, except for some scans that name the layout that they assume.
-func (l *lane) choosePartitions(e *operation) {
-	if !l.keysMove || e.onFamily || !e.ops[0].Keyless() {
+func (t *thread) choosePartitions(e *operation) {
+	if !t.keysMove || e.onFamily || !e.ops[0].Keyless() {
 		return
 	}
-	if layout := l.layout(); e.ops[0].Kind == store.Scan && layout.Number > 0 && !layout.Changing() && l.chance.Chance(0.5) {
+	if layout := t.layout(); e.ops[0].Kind == store.Scan && layout.Number > 0 && !layout.Changing() && t.chance.Chance(0.5) {
 		e.assumes = layout.Number + 1
 		return
 	}
@@ -104,21 +104,21 @@ func (l *lane) choosePartitions(e *operation) {
 
 // spansAtFirst reports whether e uses several partitions of the first layout. Only then may a client refuse it for
 // lack of a feature level. A call that works must not fail because its keys move.
-func (l *lane) spansAtFirst(e *operation) bool {
-	first := ring.Layout{Count: l.plan.Cluster.Partitions}
+func (t *thread) spansAtFirst(e *operation) bool {
+	first := ring.Layout{Count: t.plan.Cluster.Partitions}
 	isApart := func(key string) bool { return first.Locate([]byte(key)) != first.Locate([]byte(e.keys[0])) }
 	return first.Count > 1 && (e.everywhere() || slices.ContainsFunc(e.keys, isApart))
 }
 
 // longValuesAreReadable reports whether every client can read a long value. With scaled limits that takes a large
 // command, which a client sends only after it has learned that the cluster has left its first feature level.
-func (l *lane) longValuesAreReadable() bool {
-	isBehind := func(other *lane) bool { return !other.hasTypes }
-	return !l.plan.Elastic.Enabled() || l.plan.Limits.Scale == 0 || !slices.ContainsFunc(l.lanes(), isBehind)
+func (t *thread) longValuesAreReadable() bool {
+	isBehind := func(other *thread) bool { return !other.hasTypes }
+	return !t.plan.Elastic.Enabled() || t.plan.Limits.Scale == 0 || !slices.ContainsFunc(t.threads(), isBehind)
 }
 
 // neededCoordinator reports whether the answer to e, which spans partitions now, shows that its client can use the
 // coordinator. A client merges the results of a scan by itself, and may have sent e before the keys moved apart.
-func (l *lane) neededCoordinator(e *operation) bool {
-	return !e.blocks && !e.inAll && (l.plan.Cluster.Partitions == 1 || l.spansAtFirst(e))
+func (t *thread) neededCoordinator(e *operation) bool {
+	return !e.blocks && !e.inAll && (t.plan.Cluster.Partitions == 1 || t.spansAtFirst(e))
 }

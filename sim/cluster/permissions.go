@@ -20,7 +20,7 @@ type permissions struct {
 	deniedChannels   []string
 }
 
-// keyStems are the prefixes of the lanes' keys. All keys of one operation have the same stem.
+// keyStems are the prefixes of the threads' keys. All keys of one operation have the same stem.
 var keyStems = strings.Fields(`key-0 key-1 key-2 key-3 key-4 key-5 key-6 key-7 key-8 key-9
 	{pack {typed {expiring {account {stream {queue {extended {databases <family <bank <jobs <whole`)
 

@@ -107,12 +107,12 @@ func (r *run) judgement() check.HistoryResult {
 	return r.history.Check(judgeLimit)
 }
 
-// done lists the operations of each lane.
+// done lists the operations of each thread.
 func (r *run) done() (list []plan.Selection) {
-	for _, l := range r.lanes {
-		if l.turns > 0 {
+	for _, t := range r.threads {
+		if t.turns > 0 {
 			list = append(list, plan.Selection{
-				Client: l.clientNumber(), Lane: l.number, Operations: []plan.Range{{Min: 1, Max: l.turns}},
+				Client: t.clientNumber(), Lane: t.number, Operations: []plan.Range{{Min: 1, Max: t.turns}},
 			})
 		}
 	}

@@ -17,15 +17,15 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// A lane is one sequential user of a client. It runs operations through the client's actor, one at a time or a few at
+// A thread is one sequential user of a client. It runs operations through the client's actor, one at a time or a few at
 // once, and records the results in the history.
-type lane struct {
+type thread struct {
 	world    *sim.World
 	layout   func() ring.Layout // returns the newest layout
 	keysMove bool               // the partition count may change
 	client   actors.Ref
 	user     *user  // nil if the client has the secret
-	number   int    // the lane's index among its client's lanes
+	number   int    // the thread's index among its client's threads
 	stem     string // the prefix of the values that it writes
 	plan     *plan.Plan
 	pace     *sim.Stream
@@ -43,15 +43,15 @@ type lane struct {
 	hasTypes bool     // its client knows that the cluster has reached store.TypesLevel
 	// hasKeyspace is set if its client knows that the cluster runs calls across partitions.
 	hasKeyspace bool
-	firstLevel  uint64         // see run.level
-	unordered   bool           // see parts.unorderedPipelines
-	lanes       func() []*lane // all lanes of the run
-	family      familyChoice   // the family of the current pipeline
-	ordered     bool           // the pipeline keeps its order across keys
-	watching    string         // the account that its next transfer requires to be unchanged
+	firstLevel  uint64           // see run.level
+	unordered   bool             // see parts.unorderedPipelines
+	threads     func() []*thread // all threads of the run
+	family      familyChoice     // the family of the current pipeline
+	ordered     bool             // the pipeline keeps its order across keys
+	watching    string           // the account that its next transfer requires to be unchanged
 	keys        keyPools
 	seen        map[string]seenValue // the last value read from each key, for compare-and-set
-	watched     map[string]watch     // the last WATCH of each key, by any lane
+	watched     map[string]watch     // the last WATCH of each key, by any thread
 	scans       map[string]store.Op  // unfinished scans, by their end key
 	running     []*operation         // in the order of submission
 	until       time.Duration
@@ -61,7 +61,7 @@ type lane struct {
 	fail        func(rule, text string)
 }
 
-// A seenValue is the state of a key that a lane has read.
+// A seenValue is the state of a key that a thread has read.
 type seenValue struct {
 	value   []byte
 	version uint64
@@ -73,11 +73,11 @@ type watch struct {
 	db             uint8
 }
 
-// An operation is one command of a lane, which may consist of several store operations.
+// An operation is one command of a thread, which may consist of several store operations.
 type operation struct {
 	ops        []store.Op
 	keys       []string // the keys of ops
-	partitions []int    // see [lane.partitionsOf]
+	partitions []int    // see [thread.partitionsOf]
 	pool       keyPool
 	key        int    // the index of its key in the key pool
 	name       []byte // the name of that key
@@ -114,9 +114,9 @@ type outcomes struct {
 	lostSwaps                      int // swaps and flushes whose outcome is unknown
 }
 
-// newLane returns a new lane for a client.
-func (r *run) newLane(c actors.Ref, number int) *lane {
-	return &lane{
+// newThread returns a new thread for a client.
+func (r *run) newThread(c actors.Ref, number int) *thread {
+	return &thread{
 		world:       r.world,
 		layout:      r.layout,
 		keysMove:    r.plan.Resizes(),
@@ -136,88 +136,88 @@ func (r *run) newLane(c actors.Ref, number int) *lane {
 		hasKeyspace: r.level >= store.KeyspaceLevel,
 		firstLevel:  r.level,
 		unordered:   r.parts.unorderedPipelines,
-		lanes:       func() []*lane { return r.lanes },
+		threads:     func() []*thread { return r.threads },
 		seen:        map[string]seenValue{},
 		watched:     r.watched,
 		scans:       map[string]store.Op{},
 		until:       r.plan.Duration,
 		outcomes:    &r.outcomes,
-		wait:        r.service.newLaneWait(c, number),
+		wait:        r.service.newThreadWait(c, number),
 		peek:        r.peek,
 		fail:        r.fail,
 	}
 }
 
 // turn begins new operations if the previous operations have ended. It repeats until the time is up.
-func (l *lane) turn() {
-	if l.idle() && l.world.Now() < l.until && l.world.Up(l.client.Node) {
-		l.begin()
+func (t *thread) turn() {
+	if t.idle() && t.world.Now() < t.until && t.world.Up(t.client.Node) {
+		t.begin()
 	}
-	if !l.idle() || l.world.Now() < l.until {
-		l.world.After(1+l.pace.Exp(l.plan.Work.Pause), l.turn)
+	if !t.idle() || t.world.Now() < t.until {
+		t.world.After(1+t.pace.Exp(t.plan.Work.Pause), t.turn)
 	}
 }
 
 // locate returns the partition that holds a key.
-func (l *lane) locate(key []byte) int {
-	layout := l.layout()
+func (t *thread) locate(key []byte) int {
+	layout := t.layout()
 	return layout.Locate(key)
 }
 
 // idle reports whether nothing is in flight.
-func (l *lane) idle() bool { return len(l.running) == 0 }
+func (t *thread) idle() bool { return len(t.running) == 0 }
 
 // begin submits the next operation, or the next few. Each has its own random stream, so that leaving one out does not
 // change the others.
-func (l *lane) begin() {
-	l.pipeline = l.turns
-	l.chooseFamily()
-	for range l.drawBatchSize() {
-		l.turns++
-		l.chance = l.world.Stream("operation", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
-		if l.plan.Work.Selects(l.clientNumber(), l.number, l.turns) {
-			e := l.draw()
-			l.choosePartitions(e)
-			e.limits, e.keys, e.byTag = l.drawLimits(), keysOf(e.ops), e.pipelined && l.hasTypes && !e.onFamily
-			e.partitions, e.ordered = l.partitionsOf(e), l.ordered && e.pipelined && !e.everywhere()
-			e.confined = !l.hasKeyspace
-			l.running = append(l.running, e)
+func (t *thread) begin() {
+	t.pipeline = t.turns
+	t.chooseFamily()
+	for range t.drawBatchSize() {
+		t.turns++
+		t.chance = t.world.Stream("operation", uint64(t.client.Node), uint64(t.number), uint64(t.turns))
+		if t.plan.Work.Selects(t.clientNumber(), t.number, t.turns) {
+			e := t.draw()
+			t.choosePartitions(e)
+			e.limits, e.keys, e.byTag = t.drawLimits(), keysOf(e.ops), e.pipelined && t.hasTypes && !e.onFamily
+			e.partitions, e.ordered = t.partitionsOf(e), t.ordered && e.pipelined && !e.everywhere()
+			e.confined = !t.hasKeyspace
+			t.running = append(t.running, e)
 			if e.twin != nil {
-				e.twin.keys, e.twin.partitions = keysOf(e.twin.ops), l.partitionsOf(e.twin)
-				l.running = append(l.running, e.twin)
+				e.twin.keys, e.twin.partitions = keysOf(e.twin.ops), t.partitionsOf(e.twin)
+				t.running = append(t.running, e.twin)
 			}
 		}
 	}
-	l.drawSession()
-	l.submit()
+	t.drawSession()
+	t.submit()
 }
 
-// A lane may submit several commands at once, in one call stream of its client. Commands that share a key then take
+// A thread may submit several commands at once, in one call stream of its client. Commands that share a key then take
 // effect in order, and each is sent when the previous one has ended. In the history, a command begins once it has
 // nothing left to wait for. A pipelined command begins together with its predecessors, and is ordered after them.
 
-// drawBatchSize draws how many commands a lane submits next.
-func (l *lane) drawBatchSize() int {
-	if l.plan.Work.Ahead < 2 {
+// drawBatchSize draws how many commands a thread submits next.
+func (t *thread) drawBatchSize() int {
+	if t.plan.Work.Ahead < 2 {
 		return 1
 	}
-	s := l.world.Stream("ahead", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
-	return 1 + s.IntN(l.plan.Work.Ahead)
+	s := t.world.Stream("ahead", uint64(t.client.Node), uint64(t.number), uint64(t.turns))
+	return 1 + s.IntN(t.plan.Work.Ahead)
 }
 
 // clientNumber is the number of the client in the plan.
-func (l *lane) clientNumber() int { return int(clientOf(l.client.Node)) }
+func (t *thread) clientNumber() int { return int(clientOf(t.client.Node)) }
 
-// submit submits the lane's operations to its client.
-func (l *lane) submit() {
+// submit submits the thread's operations to its client.
+func (t *thread) submit() {
 	var calls []*router.Call
-	for i, e := range l.running {
-		if l.user != nil {
+	for i, e := range t.running {
+		if t.user != nil {
 			nameTransaction(e.ops)
 		}
-		e.began = l.world.Now()
-		e.contract = l.contract.Begin(clientOf(l.client.Node), e.ops)
-		if e.blocks && e.twin == nil && l.maySpan(e) && len(e.sources()) > 1 { // the client may also send the pop for just the first key
+		e.began = t.world.Now()
+		e.contract = t.contract.Begin(clientOf(t.client.Node), e.ops)
+		if e.blocks && e.twin == nil && t.maySpan(e) && len(e.sources()) > 1 { // the client may also send the pop for just the first key
 			op := e.ops[0]
 			op.Args = slices.Delete(slices.Clone(op.Args), 2, len(op.Args)-1)
 			e.contract.MayBeSentAs(op)
@@ -226,9 +226,9 @@ func (l *lane) submit() {
 			e.contract.MayBeSentAs(e.call.Ops[0])
 			continue // a twin shares the call of another operation
 		}
-		e.contract.SetDeadline(l.world.Now() + min(e.timeout, cmp.Or(e.wait, e.timeout)))
-		for _, before := range l.running[:i] {
-			if l.orders(before, e) {
+		e.contract.SetDeadline(t.world.Now() + min(e.timeout, cmp.Or(e.wait, e.timeout)))
+		for _, before := range t.running[:i] {
+			if t.orders(before, e) {
 				e.contract.WaitFor(before.contract)
 			}
 		}
@@ -239,47 +239,47 @@ func (l *lane) submit() {
 			Ops:       e.ops,
 			Partition: e.partitions[0],
 			Assumes:   e.assumes,
-			Stream:    l.stream(),
+			Stream:    t.stream(),
 			Pipelined: e.pipelined,
-			Ordered:   e.ordered && !l.unordered,
+			Ordered:   e.ordered && !t.unordered,
 			Timeout:   e.timeout,
 			Block:     e.blocks,
-			Done:      func(c *router.Call) { l.done(e, c) },
+			Done:      func(c *router.Call) { t.done(e, c) },
 		}
 		if e.everywhere() {
 			e.call.Partition = router.Everywhere
 		}
 		if e.twin != nil {
-			l.joinTwin(e)
+			t.joinTwin(e)
 		}
 		if e.blocks {
-			l.watchTimeout(e)
+			t.watchTimeout(e)
 		}
 		if e.streams {
-			l.watchStreams(e)
+			t.watchStreams(e)
 		}
 		calls = append(calls, e.call)
-		l.scheduleCancel(e)
+		t.scheduleCancel(e)
 	}
-	l.joinSessions()
-	l.recordInvocations()
-	l.updateWait()
-	if len(calls) > 0 && !l.tryDirectly(l.running[0]) {
-		l.world.Send(l.client, router.Submit{Calls: calls})
+	t.joinSessions()
+	t.recordInvocations()
+	t.updateWait()
+	if len(calls) > 0 && !t.tryDirectly(t.running[0]) {
+		t.world.Send(t.client, router.Submit{Calls: calls})
 	}
 }
 
-// orders reports whether the lane's call stream orders two operations because of their keys. For ordered calls, see
-// [lane.follows].
-func (l *lane) orders(first, second *operation) bool {
+// orders reports whether the thread's call stream orders two operations because of their keys. For ordered calls, see
+// [thread.follows].
+func (t *thread) orders(first, second *operation) bool {
 	if first.ordered || second.ordered {
 		return false
 	}
-	return second.sharesKey(first) || (second.byTag && first.byTag && l.plan.MostPartitions() == 1)
+	return second.sharesKey(first) || (second.byTag && first.byTag && t.plan.MostPartitions() == 1)
 }
 
 // joinTwin makes a blocking pop share its call with its twin.
-func (l *lane) joinTwin(e *operation) {
+func (t *thread) joinTwin(e *operation) {
 	op := e.ops[0]
 	op.Args = slices.Insert(slices.Clone(op.Args), 2, e.twin.ops[0].Key)
 	e.call.Ops, e.twin.call = []store.Op{op}, e.call
@@ -288,33 +288,33 @@ func (l *lane) joinTwin(e *operation) {
 	e.call.Done = func(c *router.Call) {
 		for _, part := range []*operation{e, e.twin} {
 			if c.Err != nil || bytes.Contains(c.Results[0].Value, part.name) {
-				l.done(part, c)
+				t.done(part, c)
 			} else {
-				l.done(part, &router.Call{Results: []store.Result{{Code: store.Absent}}})
+				t.done(part, &router.Call{Results: []store.Result{{Code: store.Absent}}})
 			}
 		}
 	}
 }
 
 // watchTimeout checks that a blocking pop does not time out early.
-func (l *lane) watchTimeout(e *operation) {
-	began, done := l.world.Now(), e.call.Done
+func (t *thread) watchTimeout(e *operation) {
+	began, done := t.world.Now(), e.call.Done
 	e.call.Done = func(c *router.Call) {
-		waited := l.world.Now() - began
+		waited := t.world.Now() - began
 		timedOut := c.Err == nil && c.Results[0].Code == store.Absent && !e.cancelled
 		if timedOut && (e.wait == 0 || waited < e.wait) {
-			l.fail(check.WaitersTimeOut, fmt.Sprintf("client %d timed out too early, after %v\nrequest: %v", l.clientNumber(), waited, c))
+			t.fail(check.WaitersTimeOut, fmt.Sprintf("client %d timed out too early, after %v\nrequest: %v", t.clientNumber(), waited, c))
 		}
 		done(c)
 	}
 }
 
-// stream returns the ID of the lane's call stream, or zero if the lane never has two calls in flight.
-func (l *lane) stream() uint64 {
-	if l.plan.Work.Ahead < 2 {
+// stream returns the ID of the thread's call stream, or zero if the thread never has two calls in flight.
+func (t *thread) stream() uint64 {
+	if t.plan.Work.Ahead < 2 {
 		return 0
 	}
-	return 1 + uint64(l.number)
+	return 1 + uint64(t.number)
 }
 
 // sharesKey reports whether e and other share a key. A scan or a blocking pop is not ordered with any operation.
@@ -352,70 +352,70 @@ type limits struct {
 
 // drawLimits draws how long the current operation is retried. A client that cancels does so while the answer is in
 // flight or, if no answer comes, after about the duration of an election.
-func (l *lane) drawLimits() limits {
+func (t *thread) drawLimits() limits {
 	p := limits{timeout: usualTimeout}
-	if l.chance.Chance(0.3) {
-		p.timeout = l.chance.Between(shortestTimeout, longestTimeout)
+	if t.chance.Chance(0.3) {
+		p.timeout = t.chance.Between(shortestTimeout, longestTimeout)
 	}
-	if share := l.plan.Work.Cancel; share > 0 && l.chance.Chance(share) {
-		mean := []time.Duration{5 * l.plan.Network.Latency, time.Second}[l.chance.IntN(2)]
-		p.cancelAfter = 1 + l.chance.Exp(mean)
+	if share := t.plan.Work.Cancel; share > 0 && t.chance.Chance(share) {
+		mean := []time.Duration{5 * t.plan.Network.Latency, time.Second}[t.chance.IntN(2)]
+		p.cancelAfter = 1 + t.chance.Exp(mean)
 	}
 	return p
 }
 
 // scheduleCancel cancels a call after its cancelAfter, unless the call has ended by then.
-func (l *lane) scheduleCancel(e *operation) {
+func (t *thread) scheduleCancel(e *operation) {
 	if e.cancelAfter == 0 {
 		return
 	}
-	l.world.After(e.cancelAfter, func() {
-		if slices.Contains(l.running, e) {
-			l.cancel(e)
+	t.world.After(e.cancelAfter, func() {
+		if slices.Contains(t.running, e) {
+			t.cancel(e)
 		}
 	})
 }
 
 // cancel cancels an operation, as closing its connection would.
-func (l *lane) cancel(e *operation) {
+func (t *thread) cancel(e *operation) {
 	e.cancelled = true
 	e.contract.Cancelled()
 	if e.blocks {
-		l.world.Send(l.client, router.Unblock{Call: e.call})
+		t.world.Send(t.client, router.Unblock{Call: e.call})
 	} else {
-		l.world.Send(l.client, router.Cancel{Call: e.call})
+		t.world.Send(t.client, router.Cancel{Call: e.call})
 	}
 }
 
 // recordInvocations records in the history the operations that may take effect from now on.
-func (l *lane) recordInvocations() {
+func (t *thread) recordInvocations() {
 	busy := map[*check.Process]bool{}
-	for _, e := range l.running {
+	for _, e := range t.running {
 		busy[e.process] = true
 	}
 	free := 0 // all processes before this index are busy
-	for i, e := range l.running {
+	for i, e := range t.running {
 		holdsBack := func(before *operation) bool {
-			return before.process == nil && l.orders(before, e) && e.sharesKey(before)
+			return before.process == nil && t.orders(before, e) && e.sharesKey(before)
 		}
-		if e.process != nil || (!e.contract.Ready() && (!e.pipelined || slices.ContainsFunc(l.running[:i], holdsBack))) {
+		if e.process != nil || (!e.contract.Ready() && (!e.pipelined || slices.ContainsFunc(t.running[:i], holdsBack))) {
 			continue
 		}
-		for free < len(l.process) && busy[l.process[free]] {
+		for free < len(t.process) && busy[t.process[free]] {
 			free++
 		}
-		if free == len(l.process) {
-			l.process = append(l.process, l.history.NewProcess())
+		if free == len(t.process) {
+			t.process = append(t.process, t.history.NewProcess())
 		}
-		e.process = l.process[free]
+		e.process = t.process[free]
 		free++
-		e.process.Invoke(l.world.Now(), e.ops...)
-		if l.mayRunInRound(e) {
+		e.process.Invoke(t.world.Now(), e.ops...)
+		if t.mayRunInRound(e) {
 			e.process.MayRunInRound()
 		}
-		for _, before := range l.running[:i] {
-			orderedByKey := e.pipelined && l.orders(before, e) && e.sharesKey(before)
-			orderedByPipeline := l.follows(before, e) && bytes.Equal(before.name, e.name)
+		for _, before := range t.running[:i] {
+			orderedByKey := e.pipelined && t.orders(before, e) && e.sharesKey(before)
+			orderedByPipeline := t.follows(before, e) && bytes.Equal(before.name, e.name)
 			if orderedByKey || orderedByPipeline {
 				e.process.Follow(before.process)
 			}
@@ -424,57 +424,57 @@ func (l *lane) recordInvocations() {
 }
 
 // done reports a call's outcome to the checks.
-func (l *lane) done(e *operation, c *router.Call) {
-	l.running = slices.DeleteFunc(l.running, func(o *operation) bool { return o == e })
-	l.noteOutcome(e, c)
-	l.checkPermissions(e, c)
-	if wasDenied(c) || l.mayEndWithDeniedWrite(e) {
+func (t *thread) done(e *operation, c *router.Call) {
+	t.running = slices.DeleteFunc(t.running, func(o *operation) bool { return o == e })
+	t.noteOutcome(e, c)
+	t.checkPermissions(e, c)
+	if wasDenied(c) || t.mayEndWithDeniedWrite(e) {
 		e.contract.Cancelled() // it is not retried
 	}
 	strayed := c.Err == nil && slices.ContainsFunc(c.Results, func(r store.Result) bool { return r.Code == store.Elsewhere })
 	if strayed && !e.confined && e.assumes == 0 {
-		l.fail(check.Linearizability, fmt.Sprintf("client %d was refused a key of another partition\nrequest: %v", l.clientNumber(), c))
+		t.fail(check.Linearizability, fmt.Sprintf("client %d was refused a key of another partition\nrequest: %v", t.clientNumber(), c))
 	}
 	switch {
 	case strayed && (e.onFamily || e.assumes != 0):
-		l.outcomes.answered++
+		t.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.recordFailure()
 	case c.Err == nil && e.blocks && c.Results[0].Code == store.Absent: // the blocking pop has timed out
-		l.outcomes.answered++
+		t.outcomes.answered++
 		e.contract.Failed()
 		e.recordFailure()
 	case c.Err == nil && e.readsAnywhere():
-		l.outcomes.answered++
+		t.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.sessionAnswered(c)
 		e.recordFailure() // this omits the call from the linearizable history, so no write may rely on its versions
 	case c.Err == nil:
-		l.outcomes.answered++
+		t.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.sessionAnswered(c)
 		if e.watches && e.process != nil {
-			l.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp, e.ops[0].DB}
+			t.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp, e.ops[0].DB}
 			e.process.Watched(c.Stamp)
 		}
-		e.recordAnswer(l.world.Now(), c.Results)
-		l.remember(c)
-		l.hasTypes = l.hasTypes || c.Ops[0].Kind == store.Do || c.Ops[0].IsScript()
+		e.recordAnswer(t.world.Now(), c.Results)
+		t.remember(c)
+		t.hasTypes = t.hasTypes || c.Ops[0].Kind == store.Do || c.Ops[0].IsScript()
 		// A read across partitions needs no round, so it also succeeds while the stores are below the map's level.
-		ranInRound := e.spans() && l.neededCoordinator(e) && slices.ContainsFunc(e.ops, store.Op.IsWrite)
-		l.hasKeyspace = l.hasKeyspace || ranInRound
+		ranInRound := e.spans() && t.neededCoordinator(e) && slices.ContainsFunc(e.ops, store.Op.IsWrite)
+		t.hasKeyspace = t.hasKeyspace || ranInRound
 	case outcomeUnknown(c):
 		if !slices.ContainsFunc(e.ops, store.Op.IsWrite) {
-			l.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", l.clientNumber(), c))
+			t.fail(check.DefiniteFailure, fmt.Sprintf("client %d received an unknown outcome for a read\nrequest: %v", t.clientNumber(), c))
 		}
-		l.lose(e)
+		t.lose(e)
 	default:
-		l.outcomes.unavailable++
-		l.monitor.overload.failed(l.client.Node, c)
-		diskFull := errors.Is(c.Err, router.ErrDiskFull) && l.plan.Volume() > 0
-		cannotSpanYet := e.confined && l.spansAtFirst(e) && failedWith(c, router.Invalid)
-		atLoadLimit := l.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)                                 // a full client refuses calls at once
-		lacksGroup := e.assumes != 0 && c.Partition >= l.plan.Cluster.Partitions && failedWith(c, router.Invalid) // the client's map is older than the lane's layout
+		t.outcomes.unavailable++
+		t.monitor.overload.failed(t.client.Node, c)
+		diskFull := errors.Is(c.Err, router.ErrDiskFull) && t.plan.Volume() > 0
+		cannotSpanYet := e.confined && t.spansAtFirst(e) && failedWith(c, router.Invalid)
+		atLoadLimit := t.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)                                 // a full client refuses calls at once
+		lacksGroup := e.assumes != 0 && c.Partition >= t.plan.Cluster.Partitions && failedWith(c, router.Invalid) // the client's map is older than the thread's layout
 		if diskFull || cannotSpanYet || lacksGroup || atLoadLimit {
 			e.contract.Refused()
 		} else {
@@ -482,7 +482,7 @@ func (l *lane) done(e *operation, c *router.Call) {
 		}
 		e.recordFailure()
 	}
-	l.recordInvocations()
+	t.recordInvocations()
 }
 
 func outcomeUnknown(c *router.Call) bool { return failedWith(c, router.Unknown) }
@@ -508,23 +508,23 @@ func (e *operation) recordFailure() {
 }
 
 // remember stores the values that were read, and the keys at which scans continue.
-func (l *lane) remember(c *router.Call) {
+func (t *thread) remember(c *router.Call) {
 	for i, op := range c.Ops {
 		switch next := c.Results[i].Next; {
 		case op.Kind == store.Get:
-			l.seen[string(op.Key)] = seenValue{c.Results[i].Value, c.Results[i].Version}
+			t.seen[string(op.Key)] = seenValue{c.Results[i].Value, c.Results[i].Version}
 		case next != nil:
 			op.Key = next
-			l.scans[string(op.End)] = op
+			t.scans[string(op.End)] = op
 		}
 	}
 }
 
 // lose reports to the checks that the client will never learn the outcome.
-func (l *lane) lose(e *operation) {
-	l.outcomes.unknown++
+func (t *thread) lose(e *operation) {
+	t.outcomes.unknown++
 	if e.ops[0].Keyless() && e.ops[0].IsWrite() && (!e.onFamily || e.ops[0].DB == 0) {
-		l.outcomes.lostSwaps++
+		t.outcomes.lostSwaps++
 	}
 	e.contract.OutcomeUnknown()
 	if e.process != nil {
@@ -534,12 +534,12 @@ func (l *lane) lose(e *operation) {
 }
 
 // abandon ends the operations in flight, because the client's process is gone.
-func (l *lane) abandon() {
-	for _, e := range l.running {
+func (t *thread) abandon() {
+	for _, e := range t.running {
 		e.contract.Cancelled()
-		l.lose(e)
+		t.lose(e)
 	}
-	l.running, l.hasTypes, l.hasKeyspace = nil, false, l.firstLevel >= store.KeyspaceLevel
-	l.wait.served() // the next process is a new client
-	l.resumeSession()
+	t.running, t.hasTypes, t.hasKeyspace = nil, false, t.firstLevel >= store.KeyspaceLevel
+	t.wait.served() // the next process is a new client
+	t.resumeSession()
 }

@@ -30,7 +30,7 @@ const (
 // startBallast schedules the ballast for each period of lasting faults, if the plan limits memory or volumes.
 func (r *run) startBallast() {
 	capacity := cmp.Or(r.plan.Limits.Memory, r.plan.Volume())
-	if capacity == 0 || len(r.lanes) == 0 || r.plan.Cluster.Fill > 0 {
+	if capacity == 0 || len(r.threads) == 0 || r.plan.Cluster.Fill > 0 {
 		return
 	}
 	chance := r.world.Stream("ballast")

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// A repertoire lists the commands that clients run on keys of one type. [lane.expand] fills in the lower-case words. If
+// A repertoire lists the commands that clients run on keys of one type. [thread.expand] fills in the lower-case words. If
 // a command that increments, pushes or pops runs twice, that must be detectable.
 type repertoire struct {
 	payload string // see payloadTemplates
@@ -85,7 +85,7 @@ const (
 	longestWait = 4 * time.Second
 )
 
-func pick[T any](l *lane, choices []T) T { return choices[l.chance.IntN(len(choices))] }
+func pick[T any](t *thread, choices []T) T { return choices[t.chance.IntN(len(choices))] }
 
 // drawTag returns an operation on one of the hash tags of a pool, without any commands yet.
 func drawTag(pool keyPool, chance *sim.Stream) *operation {
@@ -94,40 +94,40 @@ func drawTag(pool keyPool, chance *sim.Stream) *operation {
 }
 
 // drawTyped generates a command or a transaction on keys that mostly have the type of their tag.
-func (l *lane) drawTyped(pool keyPool, expiring bool) *operation {
-	chance := l.chance
+func (t *thread) drawTyped(pool keyPool, expiring bool) *operation {
+	chance := t.chance
 	if chance.Chance(0.5) { // so that the commands of one pipeline often share their keys
-		chance = l.world.Stream("tag", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
+		chance = t.world.Stream("tag", uint64(t.client.Node), uint64(t.number), uint64(t.pipeline))
 	}
 	e := drawTag(pool, chance)
-	if expiring && l.chance.Chance(0.03) {
+	if expiring && t.chance.Chance(0.03) {
 		e.ops = []store.Op{{Kind: store.Scan, Key: e.name, End: append(slices.Clone(e.name), '~')}}
 		return e
 	}
 	commands := 1
-	if l.chance.Chance(0.2) {
-		commands = 2 + l.chance.IntN(2)
-		e.ops = []store.Op{l.drawCommand(e, "MULTI key")}
-		for range l.chance.IntN(3) {
-			e.ops = append(e.ops, l.drawCommand(e, "REQUIRE key"))
+	if t.chance.Chance(0.2) {
+		commands = 2 + t.chance.IntN(2)
+		e.ops = []store.Op{t.drawCommand(e, "MULTI key")}
+		for range t.chance.IntN(3) {
+			e.ops = append(e.ops, t.drawCommand(e, "REQUIRE key"))
 		}
 	}
 	for range commands {
-		e.ops = append(e.ops, l.drawCommand(e, pick(l, l.drawTemplates(e.key, expiring))))
+		e.ops = append(e.ops, t.drawCommand(e, pick(t, t.drawTemplates(e.key, expiring))))
 	}
 	e.pipelined = !e.watches
 	return e
 }
 
 // drawTemplates draws the set of templates from which the next command on a tag is chosen.
-func (l *lane) drawTemplates(tag int, expiring bool) []string {
+func (t *thread) drawTemplates(tag int, expiring bool) []string {
 	kind := tag % len(repertoires)
-	if l.chance.Chance(0.05) {
-		kind = l.chance.IntN(len(repertoires))
+	if t.chance.Chance(0.05) {
+		kind = t.chance.IntN(len(repertoires))
 	}
-	r, reads, ofExpiry := repertoires[kind], l.chance.Chance(l.plan.Work.Reads), expiring && l.chance.Chance(0.35)
+	r, reads, ofExpiry := repertoires[kind], t.chance.Chance(t.plan.Work.Reads), expiring && t.chance.Chance(0.35)
 	switch {
-	case l.dumps():
+	case t.dumps():
 		return dumpTemplates(r.payload, reads, expiring)
 	case reads && ofExpiry:
 		return []string{"PTTL key"}
@@ -137,53 +137,53 @@ func (l *lane) drawTemplates(tag int, expiring bool) []string {
 		return slices.Concat(expiryWrites, stringExpiryWrites)
 	case ofExpiry:
 		return expiryWrites
-	case l.chance.Chance(0.1):
+	case t.chance.Chance(0.1):
 		return keyWrites
-	case l.chance.Chance(0.05):
+	case t.chance.Chance(0.05):
 		return []string{"SETRANGE key unique"}
-	case l.world.Stream("small keys", uint64(tag)).Chance(0.5):
+	case t.world.Stream("small keys", uint64(tag)).Chance(0.5):
 		return slices.Concat(r.writes, r.small)
-	case r.large != nil && l.chance.Chance(0.1):
+	case r.large != nil && t.chance.Chance(0.1):
 		return r.large
 	}
 	return r.writes
 }
 
-// drawQueued generates a command on a queue. The first lane of each client is a producer, so that not all lanes wait.
-func (l *lane) drawQueued() *operation {
-	e := drawTag(l.keys.queues, l.chance)
+// drawQueued generates a command on a queue. The first thread of each client is a producer, so that not all threads wait.
+func (t *thread) drawQueued() *operation {
+	e := drawTag(t.keys.queues, t.chance)
 	q := queues[e.key%len(queues)]
 	templates := q.produce
-	switch e.blocks = l.number > 0; {
+	switch e.blocks = t.number > 0; {
 	case e.blocks:
 		templates = q.consume
-		if !l.chance.Chance(0.1) {
-			e.wait = l.drawTime(longestWait)
+		if !t.chance.Chance(0.1) {
+			e.wait = t.drawTime(longestWait)
 		}
-	case l.dumps():
+	case t.dumps():
 		templates = dumpTemplates(q.payload, false, false)
-	case l.chance.Chance(0.1):
+	case t.chance.Chance(0.1):
 		templates = keyWrites
-	case l.chance.Chance(l.plan.Work.Expiring / 2):
+	case t.chance.Chance(t.plan.Work.Expiring / 2):
 		templates = expiryWrites
-	case l.chance.Chance(0.005):
+	case t.chance.Chance(0.005):
 		templates = []string{"SET key unique"}
 	}
-	e.ops, e.pipelined = []store.Op{l.drawCommand(e, pick(l, templates))}, !e.blocks
-	if e.blocks && len(e.ops[0].Args) == 3 && l.chance.Chance(0.5) {
-		l.addTwin(e, q.consume[0])
+	e.ops, e.pipelined = []store.Op{t.drawCommand(e, pick(t, templates))}, !e.blocks
+	if e.blocks && len(e.ops[0].Args) == 3 && t.chance.Chance(0.5) {
+		t.addTwin(e, q.consume[0])
 	}
 	return e
 }
 
 // addTwin lets a blocking pop on one key also wait for the next queue of its kind, if that queue is in another
 // partition.
-func (l *lane) addTwin(e *operation, template string) {
+func (t *thread) addTwin(e *operation, template string) {
 	twin := *e
 	twin.key = (e.key + len(queues)) % len(e.pool.slots)
 	twin.name = e.pool.use(twin.key)
-	if l.locate(twin.name) != l.locate(e.name) {
-		twin.ops = []store.Op{l.drawCommand(&twin, template)}
+	if t.locate(twin.name) != t.locate(e.name) {
+		twin.ops = []store.Op{t.drawCommand(&twin, template)}
 		e.twin = &twin
 	}
 }
@@ -200,14 +200,14 @@ func (e *operation) sources() []string {
 }
 
 // drawTime draws a whole number of milliseconds. Short times are as likely as long times.
-func (l *lane) drawTime(longest time.Duration) time.Duration {
-	return l.chance.Between(time.Millisecond, longest>>l.chance.IntN(9)).Truncate(time.Millisecond)
+func (t *thread) drawTime(longest time.Duration) time.Duration {
+	return t.chance.Between(time.Millisecond, longest>>t.chance.IntN(9)).Truncate(time.Millisecond)
 }
 
 // drawCommand turns a template into an operation, as the Redis server does with a command. The pseudo-command REQUIRE
 // is the check that EXEC makes for a watched key.
-func (l *lane) drawCommand(e *operation, template string) store.Op {
-	args := l.expand(e, template)
+func (t *thread) drawCommand(e *operation, template string) store.Op {
+	args := t.expand(e, template)
 	key, option := []byte(args[1]), args[len(args)-1]
 	switch args[0] {
 	case "GET":
@@ -235,11 +235,11 @@ func (l *lane) drawCommand(e *operation, template string) store.Op {
 	case "MULTI":
 		return store.Op{Kind: store.Begin, Key: key}
 	case "REQUIRE":
-		w := l.watched[args[1]]
+		w := t.watched[args[1]]
 		return store.Op{Kind: store.Require, Key: key, Version: w.version, Since: w.stamp}
 	}
 	op := doOp(args...)
-	op.RESP3 = l.clientNumber()%2 == 0
+	op.RESP3 = t.clientNumber()%2 == 0
 	return op
 }
 
@@ -254,11 +254,11 @@ func doOp(words ...string) store.Op {
 
 // expand returns the words of a template, with the lower-case words filled in. A tag has two keys. A word that begins
 // with @ stands for a payload.
-func (l *lane) expand(e *operation, template string) (args []string) {
-	key := l.chance.IntN(2)
+func (t *thread) expand(e *operation, template string) (args []string) {
+	key := t.chance.IntN(2)
 	for i, word := range strings.Fields(template) {
 		if name, ok := strings.CutPrefix(word, "@"); ok {
-			args = append(args, l.drawPayload(e, name))
+			args = append(args, t.drawPayload(e, name))
 			continue
 		}
 		switch word {
@@ -267,25 +267,25 @@ func (l *lane) expand(e *operation, template string) (args []string) {
 		case "other":
 			word = fmt.Sprintf("%s%c", e.name, 'b'-key)
 		case "name":
-			word = fmt.Sprint("n", l.chance.IntN(fewNames))
+			word = fmt.Sprint("n", t.chance.IntN(fewNames))
 		case "number":
-			word = fmt.Sprint(1 + l.chance.IntN(99))
+			word = fmt.Sprint(1 + t.chance.IntN(99))
 		case "ttl":
-			word = fmt.Sprint(l.drawTime(longestTTL).Milliseconds())
+			word = fmt.Sprint(t.drawTime(longestTTL).Milliseconds())
 		case "timeout":
 			word = fmt.Sprintf("%.3f", e.wait.Seconds())
 		case "unique", "job":
-			long := word == "job" && l.chance.Chance(l.plan.Work.Long/10)
-			word = fmt.Sprintf("%s%d.%d%d", l.stem, l.turns, len(e.ops), i)
+			long := word == "job" && t.chance.Chance(t.plan.Work.Long/10)
+			word = fmt.Sprintf("%s%d.%d%d", t.stem, t.turns, len(e.ops), i)
 			if long {
 				word += strings.Repeat(".", store.MaxRememberedReply)
 			}
 		case "names":
-			word = l.drawMany("n%d ")
+			word = t.drawMany("n%d ")
 		case "fields":
-			word = l.drawMany("n%d 1 ")
+			word = t.drawMany("n%d 1 ")
 		case "scores":
-			word = l.drawMany("%d n%[1]d ")
+			word = t.drawMany("%d n%[1]d ")
 		}
 		args = append(args, strings.Fields(word)...)
 	}
@@ -293,9 +293,9 @@ func (l *lane) expand(e *operation, template string) (args []string) {
 }
 
 // drawMany formats a range of consecutive numbers, which overlaps with other such ranges.
-func (l *lane) drawMany(format string) string {
+func (t *thread) drawMany(format string) string {
 	var text []byte
-	first := l.chance.IntN(manyNames / 2)
+	first := t.chance.IntN(manyNames / 2)
 	for i := range manyNames {
 		text = fmt.Appendf(text, format, first+i)
 	}

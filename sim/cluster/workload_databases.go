@@ -32,54 +32,54 @@ const (
 )
 
 // drawInDatabases generates a command or a transaction on one name in several databases, or a swap or a flush.
-func (l *lane) drawInDatabases() *operation {
-	e := drawTag(l.keys.databases, l.chance)
+func (t *thread) drawInDatabases() *operation {
+	e := drawTag(t.keys.databases, t.chance)
 	switch r := databaseRepertoires[e.key%len(databaseRepertoires)]; {
-	case l.chance.Chance(wholeDatabaseShare) && l.outcomes.lostSwaps < maxLostSwaps:
-		e.ops = []store.Op{pick(l, []store.Op{
+	case t.chance.Chance(wholeDatabaseShare) && t.outcomes.lostSwaps < maxLostSwaps:
+		e.ops = []store.Op{pick(t, []store.Op{
 			{Kind: store.Swap, DB: check.Databases[1], OtherDB: check.Databases[2]},
 			{Kind: store.Swap, DB: check.Databases[2], OtherDB: check.Databases[1]},
-			{Kind: store.Clear, OnlyDB: true, DB: pick(l, check.Databases[1:])},
+			{Kind: store.Clear, OnlyDB: true, DB: pick(t, check.Databases[1:])},
 		})}
 		e.ops[0].Key = e.name
 		return e
-	case r.large != nil && l.number > 0 && l.chance.Chance(0.1):
-		e.blocks, e.wait = true, l.drawTime(longestWait/4)
-		e.ops = []store.Op{l.drawInDatabase(e, pick(l, check.Databases), "BLPOP same timeout")}
+	case r.large != nil && t.number > 0 && t.chance.Chance(0.1):
+		e.blocks, e.wait = true, t.drawTime(longestWait/4)
+		e.ops = []store.Op{t.drawInDatabase(e, pick(t, check.Databases), "BLPOP same timeout")}
 		return e
-	case l.chance.Chance(0.3):
-		e.ops = []store.Op{l.drawInDatabase(e, 0, "MULTI same")}
-		if l.chance.Chance(0.5) {
-			e.ops = append(e.ops, l.drawInDatabase(e, l.watched[string(e.ops[0].Key)].db, "REQUIRE same"))
+	case t.chance.Chance(0.3):
+		e.ops = []store.Op{t.drawInDatabase(e, 0, "MULTI same")}
+		if t.chance.Chance(0.5) {
+			e.ops = append(e.ops, t.drawInDatabase(e, t.watched[string(e.ops[0].Key)].db, "REQUIRE same"))
 		}
-		e.ops = append(e.ops, l.drawOnName(e, r), l.drawOnName(e, r))
+		e.ops = append(e.ops, t.drawOnName(e, r), t.drawOnName(e, r))
 	default:
-		e.ops = []store.Op{l.drawOnName(e, r)}
+		e.ops = []store.Op{t.drawOnName(e, r)}
 	}
 	e.pipelined = !e.watches
 	return e
 }
 
 // drawOnName draws a database and a command in it.
-func (l *lane) drawOnName(e *operation, r repertoire) store.Op {
-	db, templates := pick(l, check.Databases), r.writes
+func (t *thread) drawOnName(e *operation, r repertoire) store.Op {
+	db, templates := pick(t, check.Databases), r.writes
 	switch {
-	case l.chance.Chance(l.plan.Work.Reads):
+	case t.chance.Chance(t.plan.Work.Reads):
 		templates = []string{r.read, r.read, "WATCH same"}
-	case db != 0 && l.chance.Chance(0.1): // from database 0, this is an error until the cluster has reached the necessary feature level
+	case db != 0 && t.chance.Chance(0.1): // from database 0, this is an error until the cluster has reached the necessary feature level
 		templates = []string{"COPY same same DB elsewhere REPLACE"}
-	case l.chance.Chance(0.3):
+	case t.chance.Chance(0.3):
 		templates = databaseWrites
-	case r.large != nil && l.chance.Chance(0.1):
+	case r.large != nil && t.chance.Chance(0.1):
 		templates = r.large
 	}
-	return l.drawInDatabase(e, db, pick(l, templates))
+	return t.drawInDatabase(e, db, pick(t, templates))
 }
 
-func (l *lane) drawInDatabase(e *operation, db uint8, template string) store.Op {
+func (t *thread) drawInDatabase(e *operation, db uint8, template string) store.Op {
 	others := slices.DeleteFunc(slices.Clone(check.Databases), func(other uint8) bool { return other == db })
-	words := strings.NewReplacer("same", string(e.name)+"a", "elsewhere", fmt.Sprint(pick(l, others)))
-	op := l.drawCommand(e, words.Replace(template))
+	words := strings.NewReplacer("same", string(e.name)+"a", "elsewhere", fmt.Sprint(pick(t, others)))
+	op := t.drawCommand(e, words.Replace(template))
 	op.DB = db
 	return op
 }

@@ -12,27 +12,27 @@ import (
 // its turns. The others keep the ordinary read path under test.
 const directShare = 0.25
 
-// tryDirectly reports whether a replica has answered the only operation of a lane at once. The replicas are asked in
+// tryDirectly reports whether a replica has answered the only operation of a thread at once. The replicas are asked in
 // turn, starting at a random replica, so a leader that was replaced has the same chance as its successor.
-func (l *lane) tryDirectly(e *operation) bool {
-	needsRouter := e.blocks || e.spans() || (l.keysMove && e.ops[0].Keyless()) || e.syncs || !e.onlyReads()
-	if !l.direct || len(l.running) > 1 || needsRouter {
+func (t *thread) tryDirectly(e *operation) bool {
+	needsRouter := e.blocks || e.spans() || (t.keysMove && e.ops[0].Keyless()) || e.syncs || !e.onlyReads()
+	if !t.direct || len(t.running) > 1 || needsRouter {
 		return false
 	}
-	chance := l.world.Stream("direct", uint64(l.client.Node), uint64(l.number), uint64(l.turns))
+	chance := t.world.Stream("direct", uint64(t.client.Node), uint64(t.number), uint64(t.turns))
 	if !chance.Chance(directShare) {
 		return false
 	}
 	partition := e.partitions[0]
 	read := &router.DirectRead{ShortRead: store.ShortRead{Ops: e.ops}, Session: e.call.Session}
-	servers := l.servers()
+	servers := t.servers()
 	first := chance.IntN(len(servers))
 	for i := range servers {
 		n := servers[(first+i)%len(servers)]
-		if read.Try(func(question actors.Message) bool { return l.monitor.ask(peerOf(n, partition), question) }) {
+		if read.Try(func(question actors.Message) bool { return t.monitor.ask(peerOf(n, partition), question) }) {
 			call := &router.Call{Ops: e.ops, Results: read.Results, Stamp: read.Stamp(), Session: e.call.Session}
-			l.world.Send(l.client, router.Observed{Stamp: call.Stamp, Call: call})
-			l.done(e, call)
+			t.world.Send(t.client, router.Observed{Stamp: call.Stamp, Call: call})
+			t.done(e, call)
 			return true
 		}
 	}

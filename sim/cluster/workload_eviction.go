@@ -15,7 +15,7 @@ import (
 )
 
 // A cache fills the memory beside the other workloads, while an operator keeps changing the setting of eviction. Its scope
-// may include the keys that connections cache and watch, but never the keys of the lanes.
+// may include the keys that connections cache and watch, but never the keys of the threads.
 
 const (
 	// The cache has two databases and two prefixes, so that a scope may cover only a part of it.
@@ -51,7 +51,7 @@ func (r *run) startEviction() {
 	change()
 }
 
-// changeEviction draws a policy and a scope. Every change has prefixes, which keep the lanes' keys out of the scope.
+// changeEviction draws a policy and a scope. Every change has prefixes, which keep the threads' keys out of the scope.
 func (r *run) changeEviction(chance *sim.Stream) {
 	s := eviction.Setting{Policy: eviction.Policy(chance.IntN(int(eviction.AllKeysLRM) + 1))}
 	for _, prefix := range evictedPrefixes {

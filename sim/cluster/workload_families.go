@@ -13,7 +13,7 @@ import (
 
 // This file generates the work across partitions. It uses families of keys without a hash tag, which are checked
 // together: see [check.Domain]. In its templates $1 to $4 are the keys of a family in a random order, $n is an amount,
-// and a semicolon separates the commands of one call. [lane.expand] fills in the rest.
+// and a semicolon separates the commands of one call. [thread.expand] fills in the rest.
 
 // A familyRepertoire lists the commands that clients run on the keys of a family.
 type familyRepertoire struct {
@@ -125,43 +125,43 @@ func newFamilyPool(stem string, size int) keyPool {
 type familyChoice struct {
 	pool  keyPool
 	key   int
-	draw  func(*lane, *operation) // nil if the pipeline uses no family
-	reads float64                 // the fraction of its commands that only read
+	draw  func(*thread, *operation) // nil if the pipeline uses no family
+	reads float64                   // the fraction of its commands that only read
 }
 
 // chooseFamily decides whether the next pipeline is ordered, and which family it uses.
-func (l *lane) chooseFamily() {
-	w, pools := &l.plan.Work, &l.keys.families
-	l.family, l.ordered = (familyChoice{}), false
-	if l.plan.MostPartitions() == 1 || w.Families()+w.Ordered == 0 {
+func (t *thread) chooseFamily() {
+	w, pools := &t.plan.Work, &t.keys.families
+	t.family, t.ordered = (familyChoice{}), false
+	if t.plan.MostPartitions() == 1 || w.Families()+w.Ordered == 0 {
 		return
 	}
-	chance := l.world.Stream("family", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
-	l.ordered = chance.Chance(w.Ordered) && w.Ahead > 1
+	chance := t.world.Stream("family", uint64(t.client.Node), uint64(t.number), uint64(t.pipeline))
+	t.ordered = chance.Chance(w.Ordered) && w.Ahead > 1
 	switch at := float64(chance.IntN(1000)) / 1000 * max(w.Families(), 1); {
 	case at >= w.Families():
 		return
 	case at < w.Transfers:
-		l.family = familyChoice{pool: pools.accounts, draw: (*lane).drawOnAccounts}
+		t.family = familyChoice{pool: pools.accounts, draw: (*thread).drawOnAccounts}
 	case at < w.Transfers+w.Queues:
-		l.family = familyChoice{pool: pools.queues, draw: (*lane).drawOnJobs}
-	case w.Databases > 0 && chance.Chance(0.2) && l.databasesAreFree():
-		l.family = familyChoice{pool: pools.databases, draw: (*lane).drawOnDatabases}
+		t.family = familyChoice{pool: pools.queues, draw: (*thread).drawOnJobs}
+	case w.Databases > 0 && chance.Chance(0.2) && t.databasesAreFree():
+		t.family = familyChoice{pool: pools.databases, draw: (*thread).drawOnDatabases}
 	default:
-		l.family = familyChoice{pool: pools.spanning, draw: (*lane).drawSpanning}
+		t.family = familyChoice{pool: pools.spanning, draw: (*thread).drawSpanning}
 	}
-	l.family.key = l.quietFamily(l.family.pool, chance)
-	l.family.reads = w.Reads
+	t.family.key = t.quietFamily(t.family.pool, chance)
+	t.family.reads = w.Reads
 	if w.Ahead > 1 && chance.Chance(0.4) { // pipelines of only reads or only writes take separate code paths
-		l.family.reads = float64(chance.IntN(2))
+		t.family.reads = float64(chance.IntN(2))
 	}
 }
 
 // quietFamily returns a family with few open writes. If there is none, it replaces a family with a fresh one.
-func (l *lane) quietFamily(pool keyPool, chance *sim.Stream) int {
+func (t *thread) quietFamily(pool keyPool, chance *sim.Stream) int {
 	first := chance.IntN(len(pool.slots))
 	for i := range pool.slots {
-		if key := (first + i) % len(pool.slots); l.openWrites(pool, key) <= maxOverlap {
+		if key := (first + i) % len(pool.slots); t.openWrites(pool, key) <= maxOverlap {
 			return key
 		}
 	}
@@ -170,9 +170,9 @@ func (l *lane) quietFamily(pool keyPool, chance *sim.Stream) int {
 }
 
 // openWrites counts the writes on a family that are in flight or have an unknown outcome, except blocking pops.
-func (l *lane) openWrites(pool keyPool, key int) int {
+func (t *thread) openWrites(pool keyPool, key int) int {
 	n, name := pool.slots[key].open, pool.current(key)
-	for _, other := range l.lanes() {
+	for _, other := range t.threads() {
 		for _, e := range other.running {
 			if slices.Equal(e.name, name) && !e.blocks && !e.onlyReads() {
 				n++
@@ -184,9 +184,9 @@ func (l *lane) openWrites(pool keyPool, key int) int {
 
 // databasesAreFree reports whether the family that has its own databases can be used by another pipeline. Each
 // replacement needs two unused databases, so this family is not replaced merely because it is busy.
-func (l *lane) databasesAreFree() bool {
-	pool := l.keys.families.databases
-	return pool.slots[0].generation < privatePairs(l.plan)-1 && l.openWrites(pool, 0) <= maxOverlap
+func (t *thread) databasesAreFree() bool {
+	pool := t.keys.families.databases
+	return pool.slots[0].generation < privatePairs(t.plan)-1 && t.openWrites(pool, 0) <= maxOverlap
 }
 
 // privatePairs returns how many of the [check.PrivateDatabases] no other workload of a plan writes to.
@@ -207,78 +207,78 @@ func privatePairs(p *plan.Plan) int {
 }
 
 // drawOnFamily generates an operation on the family of the pipeline.
-func (l *lane) drawOnFamily() *operation {
-	f := &l.family
+func (t *thread) drawOnFamily() *operation {
+	f := &t.family
 	e := &operation{pool: f.pool, key: f.key, name: f.pool.use(f.key), onFamily: true}
-	f.draw(l, e)
+	f.draw(t, e)
 	e.pipelined = !e.watches && !e.blocks
 	return e
 }
 
 // drawSpanning generates a command or a transaction on keys that mostly have the type of their family.
-func (l *lane) drawSpanning(e *operation) {
+func (t *thread) drawSpanning(e *operation) {
 	// Stream readers rely on a stream that only grows, and no job may vanish. So plans with those do not flush.
-	if w := &l.plan.Work; w.Databases > 0 && w.Streams+w.Jobs == 0 && l.outcomes.lostSwaps < maxLostSwaps && l.chance.Chance(flushAllShare) {
+	if w := &t.plan.Work; w.Databases > 0 && w.Streams+w.Jobs == 0 && t.outcomes.lostSwaps < maxLostSwaps && t.chance.Chance(flushAllShare) {
 		e.ops = []store.Op{{Kind: store.Clear, Key: e.name}}
 		return
 	}
 	r := spanningRepertoires[e.key%len(spanningRepertoires)]
-	switch reads := l.chance.Chance(l.family.reads); {
-	case reads && l.chance.Chance(0.1):
-		l.addCommands(e, "WATCH $1")
-	case !reads && l.chance.Chance(0.15):
-		l.addCommands(e, pick(l, []string{"MULTI $1", "MULTI $1; REQUIRE $1", "MULTI $1; REQUIRE $1; REQUIRE $2"}))
-		l.addCommands(e, pick(l, r.writes))
-		l.addCommands(e, pick(l, l.familyTemplates(r, l.chance.Chance(0.5))))
+	switch reads := t.chance.Chance(t.family.reads); {
+	case reads && t.chance.Chance(0.1):
+		t.addCommands(e, "WATCH $1")
+	case !reads && t.chance.Chance(0.15):
+		t.addCommands(e, pick(t, []string{"MULTI $1", "MULTI $1; REQUIRE $1", "MULTI $1; REQUIRE $1; REQUIRE $2"}))
+		t.addCommands(e, pick(t, r.writes))
+		t.addCommands(e, pick(t, t.familyTemplates(r, t.chance.Chance(0.5))))
 	default:
-		l.addCommands(e, pick(l, l.familyTemplates(r, reads)))
+		t.addCommands(e, pick(t, t.familyTemplates(r, reads)))
 	}
 }
 
 // familyTemplates draws the set of templates from which the next call is chosen.
-func (l *lane) familyTemplates(r familyRepertoire, reads bool) []string {
-	switch ofExpiry := l.plan.Work.Expiring > 0 && l.chance.Chance(0.12); {
+func (t *thread) familyTemplates(r familyRepertoire, reads bool) []string {
+	switch ofExpiry := t.plan.Work.Expiring > 0 && t.chance.Chance(0.12); {
 	case reads && ofExpiry:
 		return familyExpiryReads
 	case reads:
 		return r.reads
 	case ofExpiry:
 		return familyExpiryWrites
-	case l.chance.Chance(0.15):
+	case t.chance.Chance(0.15):
 		return familyKeyWrites
-	case l.chance.Chance(0.03):
+	case t.chance.Chance(0.03):
 		return familyMistakes
-	case r.large != nil && l.chance.Chance(0.04):
+	case r.large != nil && t.chance.Chance(0.04):
 		return r.large
 	}
 	return r.writes
 }
 
-// drawOnAccounts generates a transfer, a read of balances, or a WATCH that the lane's next transfer relies on.
-func (l *lane) drawOnAccounts(e *operation) {
-	reads := l.chance.Chance(l.family.reads)
+// drawOnAccounts generates a transfer, a read of balances, or a WATCH that the thread's next transfer relies on.
+func (t *thread) drawOnAccounts(e *operation) {
+	reads := t.chance.Chance(t.family.reads)
 	switch {
-	case reads && l.chance.Chance(0.15):
-		e.ops = []store.Op{l.drawFamilyScript(e, "read")}
+	case reads && t.chance.Chance(0.15):
+		e.ops = []store.Op{t.drawFamilyScript(e, "read")}
 	case reads:
-		l.addCommands(e, pick(l, []string{"", "", "MULTI $1; "})+pick(l, balanceReads))
-	case l.watching != "" && strings.HasPrefix(l.watching, string(e.name)):
-		l.addCommands(e, "MULTI $1; REQUIRE "+l.watching+pick(l, []string{"; ", "; ", "; REQUIRE $1; "})+plainTransfer)
-		l.watching = ""
-	case l.chance.Chance(0.25):
-		l.addCommands(e, "WATCH $1")
-		l.watching = string(e.ops[0].Key)
-	case l.chance.Chance(0.4):
-		e.ops = []store.Op{l.drawFamilyScript(e, pick(l, familyEndings))}
-	case l.chance.Chance(0.2):
-		l.addCommands(e, "MULTI $1; "+plainTransfer)
-		e.ops = append(e.ops, l.drawFamilyScript(e, pick(l, familyEndings)))
-	case l.chance.Chance(0.02):
-		l.addCommands(e, familyMistakes[0]) // a key of the wrong type makes a script fail halfway
-	case l.chance.Chance(0.4):
-		l.addCommands(e, pick(l, accountUpkeep))
+		t.addCommands(e, pick(t, []string{"", "", "MULTI $1; "})+pick(t, balanceReads))
+	case t.watching != "" && strings.HasPrefix(t.watching, string(e.name)):
+		t.addCommands(e, "MULTI $1; REQUIRE "+t.watching+pick(t, []string{"; ", "; ", "; REQUIRE $1; "})+plainTransfer)
+		t.watching = ""
+	case t.chance.Chance(0.25):
+		t.addCommands(e, "WATCH $1")
+		t.watching = string(e.ops[0].Key)
+	case t.chance.Chance(0.4):
+		e.ops = []store.Op{t.drawFamilyScript(e, pick(t, familyEndings))}
+	case t.chance.Chance(0.2):
+		t.addCommands(e, "MULTI $1; "+plainTransfer)
+		e.ops = append(e.ops, t.drawFamilyScript(e, pick(t, familyEndings)))
+	case t.chance.Chance(0.02):
+		t.addCommands(e, familyMistakes[0]) // a key of the wrong type makes a script fail halfway
+	case t.chance.Chance(0.4):
+		t.addCommands(e, pick(t, accountUpkeep))
 	default:
-		l.addCommands(e, pick(l, []string{"", "MULTI $1; "})+plainTransfer)
+		t.addCommands(e, pick(t, []string{"", "MULTI $1; "})+plainTransfer)
 	}
 }
 
@@ -286,50 +286,50 @@ func (l *lane) drawOnAccounts(e *operation) {
 var familyEndings = []string{"return", "return", "return", "return", "return", "return", "raise", "exhaust"}
 
 // drawFamilyScript generates a transfer by a script that declares both accounts, only the first, or none.
-func (l *lane) drawFamilyScript(e *operation, ending string) store.Op {
-	keys, declared := l.shuffledKeys(e)[:2], pick(l, []int{2, 2, 1, 1, 0})
-	words := slices.Concat(keys[:declared], l.expand(e, ending+" balance number none unique"), keys)
-	op := l.drawScriptText(check.UndeclaredTransferScript).Op(doOp(words...).Args, declared, ending == "read")
-	op.RESP3 = l.clientNumber()%2 == 0
+func (t *thread) drawFamilyScript(e *operation, ending string) store.Op {
+	keys, declared := t.shuffledKeys(e)[:2], pick(t, []int{2, 2, 1, 1, 0})
+	words := slices.Concat(keys[:declared], t.expand(e, ending+" balance number none unique"), keys)
+	op := t.drawScriptText(check.UndeclaredTransferScript).Op(doOp(words...).Args, declared, ending == "read")
+	op.RESP3 = t.clientNumber()%2 == 0
 	return op
 }
 
-// drawOnJobs generates a command on the queues of a family. The first lane of each client is a producer, so that not
-// all lanes wait.
-func (l *lane) drawOnJobs(e *operation) {
+// drawOnJobs generates a command on the queues of a family. The first thread of each client is a producer, so that not
+// all threads wait.
+func (t *thread) drawOnJobs(e *operation) {
 	templates := jobWrites
-	switch e.blocks = l.number > 0 && l.chance.Chance(0.8); {
+	switch e.blocks = t.number > 0 && t.chance.Chance(0.8); {
 	case e.blocks:
 		templates = jobWaits
-		if !l.chance.Chance(0.02) {
-			e.wait = l.drawTime(longestWait)
+		if !t.chance.Chance(0.02) {
+			e.wait = t.drawTime(longestWait)
 		}
-		if !l.hasKeyspace { // without the coordinator, a pop over several partitions may skip an earlier key
+		if !t.hasKeyspace { // without the coordinator, a pop over several partitions may skip an earlier key
 			templates = jobWaits[:3]
 		}
-	case l.chance.Chance(l.family.reads):
+	case t.chance.Chance(t.family.reads):
 		templates = jobReads
-	case l.chance.Chance(0.08):
+	case t.chance.Chance(0.08):
 		templates = familyKeyWrites
-	case l.chance.Chance(l.plan.Work.Expiring / 2):
+	case t.chance.Chance(t.plan.Work.Expiring / 2):
 		templates = familyExpiryWrites
-	case l.chance.Chance(0.005):
+	case t.chance.Chance(0.005):
 		templates = familyMistakes
 	}
-	l.addCommands(e, pick(l, templates))
+	t.addCommands(e, pick(t, templates))
 }
 
 // drawOnDatabases generates a command or a transaction in the two databases of a family.
-func (l *lane) drawOnDatabases(e *operation) {
+func (t *thread) drawOnDatabases(e *operation) {
 	pair := check.PrivateDatabases[e.pool.slots[e.key].generation]
-	template := pick(l, databaseFamilyWrites)
-	if l.chance.Chance(l.family.reads) {
-		template = pick(l, databaseFamilyReads)
-	} else if l.chance.Chance(0.25) {
-		template = fmt.Sprintf("MULTI $1; DBSIZE; %s; %s; DBSIZE", template, pick(l, databaseFamilyWrites))
+	template := pick(t, databaseFamilyWrites)
+	if t.chance.Chance(t.family.reads) {
+		template = pick(t, databaseFamilyReads)
+	} else if t.chance.Chance(0.25) {
+		template = fmt.Sprintf("MULTI $1; DBSIZE; %s; %s; DBSIZE", template, pick(t, databaseFamilyWrites))
 	}
-	l.addCommands(e, template)
-	first := l.chance.IntN(2)
+	t.addCommands(e, template)
+	first := t.chance.IntN(2)
 	for i := range e.ops {
 		e.ops[i].DB = pair[first]
 		if e.ops[i].Kind == store.Swap {
@@ -342,43 +342,43 @@ func (l *lane) drawOnDatabases(e *operation) {
 var keylessOps = map[string]store.Op{"DBSIZE": {Kind: store.Size}, "SWAPDB": {Kind: store.Swap}, "FLUSHDB": {Kind: store.Clear, OnlyDB: true}}
 
 // addCommands appends the commands of a template to the operations of e.
-func (l *lane) addCommands(e *operation, template string) {
-	keys := l.shuffledKeys(e)
-	filler := strings.NewReplacer("$1", keys[0], "$2", keys[1], "$3", keys[2], "$4", keys[3], "$n", fmt.Sprint(1+l.chance.IntN(99)))
+func (t *thread) addCommands(e *operation, template string) {
+	keys := t.shuffledKeys(e)
+	filler := strings.NewReplacer("$1", keys[0], "$2", keys[1], "$3", keys[2], "$4", keys[3], "$n", fmt.Sprint(1+t.chance.IntN(99)))
 	for command := range strings.SplitSeq(filler.Replace(template), "; ") {
 		op, keyless := keylessOps[command]
 		op.Key = e.name
 		if !keyless {
-			op = l.drawCommand(e, command)
+			op = t.drawCommand(e, command)
 		}
 		e.ops = append(e.ops, op)
 	}
 }
 
 // shuffledKeys returns the keys of a family. Their last letters put them into four different quarters of the slots.
-func (l *lane) shuffledKeys(e *operation) (keys []string) {
+func (t *thread) shuffledKeys(e *operation) (keys []string) {
 	for i, letter := range "abcd" {
-		keys = slices.Insert(keys, l.chance.IntN(i+1), string(e.name)+string(letter))
+		keys = slices.Insert(keys, t.chance.IntN(i+1), string(e.name)+string(letter))
 	}
 	return keys
 }
 
 // partitionsOf returns the sorted partitions of the declared keys of an operation. A keyless operation on a family uses
 // all partitions.
-func (l *lane) partitionsOf(e *operation) (list []int) {
+func (t *thread) partitionsOf(e *operation) (list []int) {
 	switch {
 	case e.everywhere():
-		for p := range l.layout().Span() {
+		for p := range t.layout().Span() {
 			list = append(list, p)
 		}
 		return list
-	case !e.onFamily && (!l.keysMove || len(e.keys) == 0): // while keys move, a hash tag may lie in two partitions
-		return []int{l.locate(e.name)}
+	case !e.onFamily && (!t.keysMove || len(e.keys) == 0): // while keys move, a hash tag may lie in two partitions
+		return []int{t.locate(e.name)}
 	case len(e.keys) == 0:
 		return []int{0}
 	}
 	for _, key := range e.keys {
-		list = append(list, l.locate([]byte(key)))
+		list = append(list, t.locate([]byte(key)))
 	}
 	slices.Sort(list)
 	return slices.Compact(list)
@@ -394,18 +394,18 @@ func (e *operation) spans() bool { return len(e.partitions) > 1 }
 
 // maySpan reports whether the declared keys of e may lie in several partitions when e runs, or in the layout that its
 // client knows.
-func (l *lane) maySpan(e *operation) bool {
+func (t *thread) maySpan(e *operation) bool {
 	isOther := func(key string) bool { return key != e.keys[0] }
-	return e.spans() || (l.keysMove && (e.everywhere() || slices.ContainsFunc(e.keys, isOther)))
+	return e.spans() || (t.keysMove && (e.everywhere() || slices.ContainsFunc(e.keys, isOther)))
 }
 
 // mayRunInRound reports whether the coordinator may run e.
-func (l *lane) mayRunInRound(e *operation) bool {
-	mayLeavePartition := l.maySpan(e) || e.twin != nil || store.HasScript(e.ops)
-	return l.plan.MostPartitions() > 1 && (e.ordered || mayLeavePartition)
+func (t *thread) mayRunInRound(e *operation) bool {
+	mayLeavePartition := t.maySpan(e) || e.twin != nil || store.HasScript(e.ops)
+	return t.plan.MostPartitions() > 1 && (e.ordered || mayLeavePartition)
 }
 
 // follows reports whether two ordered calls of one pipeline must take effect in their order.
-func (l *lane) follows(first, second *operation) bool {
+func (t *thread) follows(first, second *operation) bool {
 	return first.ordered && second.ordered && (!second.confined || second.sharesKey(first))
 }

@@ -31,17 +31,17 @@ var (
 )
 
 // drawExtended generates a command or a transaction on hashes whose fields expire, HyperLogLogs or geospatial indexes.
-func (l *lane) drawExtended() *operation {
-	e, commands := drawTag(l.keys.extended, l.chance), 1
-	if l.chance.Chance(0.2) {
-		e.ops, commands = []store.Op{l.drawCommand(e, "MULTI key")}, 2
+func (t *thread) drawExtended() *operation {
+	e, commands := drawTag(t.keys.extended, t.chance), 1
+	if t.chance.Chance(0.2) {
+		e.ops, commands = []store.Op{t.drawCommand(e, "MULTI key")}, 2
 	}
 	for range commands {
 		templates := extendedTemplates[e.key%len(extendedTemplates)]
-		if l.chance.Chance(l.plan.Work.Reads) {
-			e.ops = append(e.ops, l.drawCommand(e, pick(l, templates.reads)))
+		if t.chance.Chance(t.plan.Work.Reads) {
+			e.ops = append(e.ops, t.drawCommand(e, pick(t, templates.reads)))
 		} else {
-			e.ops = append(e.ops, l.drawCommand(e, pick(l, templates.writes)))
+			e.ops = append(e.ops, t.drawCommand(e, pick(t, templates.writes)))
 		}
 	}
 	e.pipelined = true

@@ -95,7 +95,7 @@ func (r *run) deleteFillForMoves() {
 // ownClient returns a router for calls that the harness makes while the workload runs. The clients of a live cluster
 // belong to its program, so such a cluster gets one more.
 func (r *run) ownClient() actors.Ref {
-	if len(r.lanes) > 0 {
+	if len(r.threads) > 0 {
 		return r.clients[0]
 	}
 	id := (&Live{r}).AddClient(func(spawn func(string, actors.Actor) actors.Ref) {

@@ -18,7 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// A forger is a user's client that sends requests which the Go client never sends. Its rules hide all keys of the lanes. It checks
+// A forger is a user's client that sends requests which the Go client never sends. Its rules hide all keys of the threads. It checks
 // the responses, and the checks of the history, the sessions and the stamps notice the effects whose response is lost.
 type forger struct {
 	*user
@@ -125,7 +125,7 @@ func (f *forger) leaderOf(partition int) actors.Ref {
 	return peerOf(actors.NodeID(f.run.monitor.leaders[groupAt(partition)]), partition)
 }
 
-// target returns a key of the lanes, and an actor that can run commands on it.
+// target returns a key of the threads, and an actor that can run commands on it.
 func (f *forger) target() (key []byte, to actors.Ref) {
 	r := f.run
 	key = r.keys.single.current(f.chance.IntN(r.plan.Work.Keys))

@@ -16,7 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/sim"
 )
 
-// The lanes and subscribers of some clients work as users, whose rules change all the time. The machine of such a client
+// The threads and subscribers of some clients work as users, whose rules change all the time. The machine of such a client
 // also has a router with the cluster's secret, for backups and the other work of an operator.
 
 // logins is the state of a run in which some clients are users.
@@ -73,7 +73,7 @@ func (r *run) newUser(name string, client actors.Ref) *user {
 	return u
 }
 
-// userOn returns the user of a client's lanes, or nil if they use the secret.
+// userOn returns the user of a client's threads, or nil if they use the secret.
 func (r *run) userOn(client actors.NodeID) *user {
 	if r.logins == nil {
 		return nil
@@ -86,8 +86,8 @@ func (r *run) userOn(client actors.NodeID) *user {
 	return nil
 }
 
-// laneRouter returns the router through which a client's lanes work.
-func (r *run) laneRouter(client actors.NodeID) actors.Ref {
+// threadRouter returns the router through which a client's threads work.
+func (r *run) threadRouter(client actors.NodeID) actors.Ref {
 	if u := r.userOn(client); u != nil {
 		return u.router
 	}

@@ -11,84 +11,84 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// draw generates the lane's next operation.
-func (l *lane) draw() *operation {
-	if l.family.draw != nil && l.chance.Chance(0.9) {
-		return l.drawOnFamily()
+// draw generates the thread's next operation.
+func (t *thread) draw() *operation {
+	if t.family.draw != nil && t.chance.Chance(0.9) {
+		return t.drawOnFamily()
 	}
-	if share := l.plan.Work.Databases; share > 0 && l.chance.Chance(share) {
-		return l.drawInDatabases()
+	if share := t.plan.Work.Databases; share > 0 && t.chance.Chance(share) {
+		return t.drawInDatabases()
 	}
-	if share := l.plan.Work.Extended; share > 0 && l.chance.Chance(share) {
-		return l.drawExtended()
+	if share := t.plan.Work.Extended; share > 0 && t.chance.Chance(share) {
+		return t.drawExtended()
 	}
-	if share := l.plan.Work.Streams; share > 0 && l.chance.Chance(share) {
-		return l.drawStreamed()
+	if share := t.plan.Work.Streams; share > 0 && t.chance.Chance(share) {
+		return t.drawStreamed()
 	}
-	if w := &l.plan.Work; w.Typed() > 0 && l.chance.Chance(w.Typed()) {
+	if w := &t.plan.Work; w.Typed() > 0 && t.chance.Chance(w.Typed()) {
 		switch {
-		case w.Scripts > 0 && l.chance.Chance(w.Scripts/w.Typed()):
-			return l.drawScripted()
-		case l.chance.Chance(w.Blocking / (w.Typed() - w.Scripts)):
-			return l.drawQueued()
-		case l.chance.Chance(w.Expiring / (w.Types + w.Expiring)):
-			return l.drawTyped(l.keys.expiring, true)
+		case w.Scripts > 0 && t.chance.Chance(w.Scripts/w.Typed()):
+			return t.drawScripted()
+		case t.chance.Chance(w.Blocking / (w.Typed() - w.Scripts)):
+			return t.drawQueued()
+		case t.chance.Chance(w.Expiring / (w.Types + w.Expiring)):
+			return t.drawTyped(t.keys.expiring, true)
 		}
-		return l.drawTyped(l.keys.typed, false)
+		return t.drawTyped(t.keys.typed, false)
 	}
-	if t := l.plan.Work.Together; t > 0 && l.chance.Chance(t) {
-		return l.drawMultiKey()
+	if together := t.plan.Work.Together; together > 0 && t.chance.Chance(together) {
+		return t.drawMultiKey()
 	}
-	key := l.chance.IntN(l.plan.Work.Keys)
-	e := &operation{pool: l.keys.single, key: key, name: l.keys.single.use(key)}
-	e.ops = []store.Op{l.drawOne(key, store.Op{Key: e.name})}
-	e.pipelined = l.plan.Work.Typed() > 0 && l.number > 0 // like a Redis client's call, at any feature level
+	key := t.chance.IntN(t.plan.Work.Keys)
+	e := &operation{pool: t.keys.single, key: key, name: t.keys.single.use(key)}
+	e.ops = []store.Op{t.drawOne(key, store.Op{Key: e.name})}
+	e.pipelined = t.plan.Work.Typed() > 0 && t.number > 0 // like a Redis client's call, at any feature level
 	return e
 }
 
 // drawOne generates an operation on a key. Every third key is a counter.
-func (l *lane) drawOne(key int, op store.Op) store.Op {
-	if l.chance.Chance(l.plan.Work.Reads) {
-		return l.drawRead(op)
+func (t *thread) drawOne(key int, op store.Op) store.Op {
+	if t.chance.Chance(t.plan.Work.Reads) {
+		return t.drawRead(op)
 	}
-	if key%3 == 2 && !l.chance.Chance(0.05) {
-		return l.drawAdd(op)
+	if key%3 == 2 && !t.chance.Chance(0.05) {
+		return t.drawAdd(op)
 	}
-	return l.drawWrite(key, op)
+	return t.drawWrite(key, op)
 }
 
 // drawRead reads a range as often as a whole value. The range often extends beyond the value.
-func (l *lane) drawRead(op store.Op) store.Op {
-	op.Kind = []store.Kind{store.Get, store.Get, store.Range, store.Range, store.Exists, store.Length}[l.chance.IntN(6)]
+func (t *thread) drawRead(op store.Op) store.Op {
+	op.Kind = []store.Kind{store.Get, store.Get, store.Range, store.Range, store.Exists, store.Length}[t.chance.IntN(6)]
 	if op.Kind == store.Range {
-		op.Offset, op.Until = l.position(), l.position()
+		op.Offset, op.Until = t.position(), t.position()
 	}
 	return op
 }
 
 // position draws an offset near the start or the end of a value, or zero.
-func (l *lane) position() int64 { return int64(l.chance.IntN(25)) - 12 }
+func (t *thread) position() int64 { return int64(t.chance.IntN(25)) - 12 }
 
 // drawAdd adds or subtracts a small number, or occasionally a number so large that the counter nearly overflows.
-func (l *lane) drawAdd(op store.Op) store.Op {
-	op.Kind, op.Delta = store.Add, int64(1+l.chance.IntN(9))
-	if l.chance.Chance(0.1) {
+func (t *thread) drawAdd(op store.Op) store.Op {
+	op.Kind, op.Delta = store.Add, int64(1+t.chance.IntN(9))
+	if t.chance.Chance(0.1) {
 		op.Delta = math.MaxInt64 - op.Delta
 	}
-	if l.chance.Chance(0.5) {
+	if t.chance.Chance(0.5) {
 		op.Delta = -op.Delta
 	}
 	return op
 }
 
-func (l *lane) drawWrite(key int, op store.Op) store.Op {
+func (t *thread) drawWrite(key int, op store.Op) store.Op {
 	op.Kind = store.Put
-	op.Value = strconv.AppendInt([]byte(l.stem), int64(l.turns), 10)
-	op.ReturnOld = l.chance.Chance(0.2)
-	if long := l.plan.Work.Long; long > 0 && key%3 != 2 && l.longValuesAreReadable() && l.chance.Chance(long) {
-		return l.overwriteFar(op)
+	op.Value = strconv.AppendInt([]byte(t.stem), int64(t.turns), 10)
+	op.ReturnOld = t.chance.Chance(0.2)
+	if long := t.plan.Work.Long; long > 0 && key%3 != 2 && t.longValuesAreReadable() && t.chance.Chance(long) {
+		return t.overwriteFar(op)
 	}
-	switch l.chance.IntN(9) {
+	switch t.chance.IntN(9) {
 	case 0:
 		op.Kind, op.Value = store.Delete, nil
 	case 1:
@@ -99,9 +99,9 @@ func (l *lane) drawWrite(key int, op store.Op) store.Op {
 	case 3:
 		op.If = store.IfPresent
 	case 4:
-		op.If, op.Expected = store.IfValue, l.seen[string(op.Key)].value
+		op.If, op.Expected = store.IfValue, t.seen[string(op.Key)].value
 	case 5:
-		op.Kind, op.Offset = store.Overwrite, int64(l.chance.IntN(24))
+		op.Kind, op.Offset = store.Overwrite, int64(t.chance.IntN(24))
 	}
 	if key%3 == 2 {
 		op = store.Op{Kind: store.Delete, Key: op.Key} // a counter holds numbers only
@@ -111,26 +111,26 @@ func (l *lane) drawWrite(key int, op store.Op) store.Op {
 
 // overwriteFar makes a write change the beginning of a value, or an offset so far out that the store keeps the value in
 // two chunks and pads it with zeros.
-func (l *lane) overwriteFar(op store.Op) store.Op {
+func (t *thread) overwriteFar(op store.Op) store.Op {
 	const piece = 64 << 10
-	op.Kind, op.Offset = store.Overwrite, int64(l.chance.IntN(24)+piece*l.chance.IntN(2))
+	op.Kind, op.Offset = store.Overwrite, int64(t.chance.IntN(24)+piece*t.chance.IntN(2))
 	return op
 }
 
 // drawMultiKey generates a command on keys that share a tag: several operations, or a scan.
-func (l *lane) drawMultiKey() *operation {
-	e := drawTag(l.keys.tagged, l.chance)
-	reads := l.chance.Chance(l.plan.Work.Reads)
-	if reads && l.chance.Chance(0.5) {
-		e.ops = []store.Op{l.drawScan(e.name)}
+func (t *thread) drawMultiKey() *operation {
+	e := drawTag(t.keys.tagged, t.chance)
+	reads := t.chance.Chance(t.plan.Work.Reads)
+	if reads && t.chance.Chance(0.5) {
+		e.ops = []store.Op{t.drawScan(e.name)}
 		return e
 	}
-	for i := range 2 + l.chance.IntN(3) {
-		op := store.Op{Key: l.drawTagged(e.name)}
-		if reads || l.chance.Chance(0.25) {
-			op = l.drawRead(op)
+	for i := range 2 + t.chance.IntN(3) {
+		op := store.Op{Key: t.drawTagged(e.name)}
+		if reads || t.chance.Chance(0.25) {
+			op = t.drawRead(op)
 		} else {
-			op = l.drawMultiKeyWrite(op, i)
+			op = t.drawMultiKeyWrite(op, i)
 		}
 		e.ops = append(e.ops, op)
 	}
@@ -138,43 +138,43 @@ func (l *lane) drawMultiKey() *operation {
 }
 
 // drawTagged draws a key that has the given hash tag.
-func (l *lane) drawTagged(pack []byte) []byte {
-	return append(slices.Clone(pack), byte('a'+l.chance.IntN(keysPerTag)))
+func (t *thread) drawTagged(pack []byte) []byte {
+	return append(slices.Clone(pack), byte('a'+t.chance.IntN(keysPerTag)))
 }
 
 // drawMultiKeyWrite generates the write at a given position in a command. Unlike single writes, some of these depend on
 // the version that was last seen, and some add to a value that may not be a number.
-func (l *lane) drawMultiKeyWrite(op store.Op, place int) store.Op {
-	if l.chance.Chance(0.1) {
-		return l.drawAdd(op)
+func (t *thread) drawMultiKeyWrite(op store.Op, place int) store.Op {
+	if t.chance.Chance(0.1) {
+		return t.drawAdd(op)
 	}
-	op = l.drawWrite(0, op)
+	op = t.drawWrite(0, op)
 	if len(op.Value) > 0 {
 		op.Value = append(op.Value, byte('a'+place)) // no value is written twice
 	}
-	if op.If == store.Always && l.chance.Chance(0.2) {
-		op.If, op.Version = store.IfVersion, l.seen[string(op.Key)].version
+	if op.If == store.Always && t.chance.Chance(0.2) {
+		op.If, op.Version = store.IfVersion, t.seen[string(op.Key)].version
 	}
 	return op
 }
 
 // drawScan generates a scan of all or some of the keys with a tag. The scan may finish in one call or need several. An
 // unfinished scan continues at the key that the store returned.
-func (l *lane) drawScan(pack []byte) store.Op {
-	op := store.Op{Kind: store.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: l.chance.Chance(0.5)}
-	if rest, some := l.scans[string(op.End)]; some {
-		delete(l.scans, string(op.End))
+func (t *thread) drawScan(pack []byte) store.Op {
+	op := store.Op{Kind: store.Scan, Key: pack, End: append(slices.Clone(pack), '~'), WithValues: t.chance.Chance(0.5)}
+	if rest, some := t.scans[string(op.End)]; some {
+		delete(t.scans, string(op.End))
 		return rest
 	}
-	if l.chance.Chance(0.4) {
-		op.Limit = 1 + l.chance.IntN(keysPerTag)
+	if t.chance.Chance(0.4) {
+		op.Limit = 1 + t.chance.IntN(keysPerTag)
 	}
-	if l.chance.Chance(0.3) {
-		op.Key = l.drawTagged(pack)
+	if t.chance.Chance(0.3) {
+		op.Key = t.drawTagged(pack)
 	}
-	switch l.chance.IntN(4) {
+	switch t.chance.IntN(4) {
 	case 0:
-		op.Match = append([]byte("*"), byte('a'+l.chance.IntN(keysPerTag)))
+		op.Match = append([]byte("*"), byte('a'+t.chance.IntN(keysPerTag)))
 	case 1:
 		op.Match = append(slices.Clone(pack[:min(len(pack), store.MaxPatternBytes-1)]), '*')
 	}

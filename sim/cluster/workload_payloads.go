@@ -22,7 +22,7 @@ var payloadTemplates = map[string][]string{
 var queueTypes = strings.NewReplacer("scored-jobs", "zset", "jobs", "list")
 
 // dumps reports whether the next command is DUMP or RESTORE.
-func (l *lane) dumps() bool { return l.plan.Work.Dumps > 0 && l.chance.Chance(l.plan.Work.Dumps) }
+func (t *thread) dumps() bool { return t.plan.Work.Dumps > 0 && t.chance.Chance(t.plan.Work.Dumps) }
 
 // dumpTemplates returns the commands that read or write a payload. The argument payload is a key of payloadTemplates.
 func dumpTemplates(payload string, reads, expiring bool) []string {
@@ -40,9 +40,9 @@ func dumpTemplates(payload string, reads, expiring bool) []string {
 }
 
 // drawPayload generates an argument of RESTORE, and occasionally corrupts it.
-func (l *lane) drawPayload(e *operation, name string) string {
-	payload := check.Payload(queueTypes.Replace(name), l.expand(e, pick(l, payloadTemplates[name])))
-	if l.chance.Chance(0.05) {
+func (t *thread) drawPayload(e *operation, name string) string {
+	payload := check.Payload(queueTypes.Replace(name), t.expand(e, pick(t, payloadTemplates[name])))
+	if t.chance.Chance(0.05) {
 		return payload[:len(payload)-1]
 	}
 	return payload

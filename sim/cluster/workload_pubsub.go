@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The workloads of pub/sub and client tracking run beside the lanes. Their connections use a server's pubsub actor as
+// The workloads of pub/sub and client tracking run beside the threads. Their connections use a server's pubsub actor as
 // its Redis front end would, and their commands go through the clients.
 
 // pushes is the state of the pub/sub and tracking workloads.
@@ -55,7 +55,7 @@ const (
 	// meanConnectionLife is long enough for most connections to meet a fault.
 	meanConnectionLife = 10 * time.Second
 	anyChannel         = "channel-*"
-	// publisherStream is the call stream of publishers. It is above the streams of the lanes.
+	// publisherStream is the call stream of publishers. It is above the streams of the threads.
 	publisherStream = 100
 	// settlePushes is longer than a server keeps following a feed that it no longer needs.
 	settlePushes = 11 * time.Second
@@ -166,9 +166,9 @@ func (r *run) watchMessages() {
 	r.monitor.contract.Messages = r.pushes.messages
 }
 
-// repeat calls f until the faults end. The rate is the given fraction of the rate of the lanes' operations.
+// repeat calls f until the faults end. The rate is the given fraction of the rate of the threads' operations.
 func (r *run) repeat(purpose string, share float64, f func(*sim.Stream)) {
-	chance, mean := r.world.Stream(purpose), time.Duration(float64(r.plan.Work.Pause)/share)/time.Duration(len(r.lanes))
+	chance, mean := r.world.Stream(purpose), time.Duration(float64(r.plan.Work.Pause)/share)/time.Duration(len(r.threads))
 	var turn func()
 	turn = func() {
 		if r.world.Now() < r.plan.Duration {

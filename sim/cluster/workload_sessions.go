@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// Each lane makes a share of its calls in a session. Its other calls stand for an unrelated user of the same router.
+// Each thread makes a share of its calls in a session. Its other calls stand for an unrelated user of the same router.
 
 // A session pairs a router's session with the check's view of it.
 type session struct {
@@ -20,17 +20,17 @@ type session struct {
 	checked *check.Session
 }
 
-// sessions is the session state that all lanes share.
+// sessions is the session state that all threads share.
 type sessions struct {
 	check   *check.Sequential
 	monitor *monitor
-	lanes   []*lane
+	threads []*thread
 	begun   int
 	// replicatedReads counts the reads in partitions that had several members and feature level 5.
 	replicatedReads int
 }
 
-// The probabilities of a lane's choices about its session.
+// The probabilities of a thread's choices about its session.
 const (
 	renewChance = 0.04 // the chance of beginning another session before a call
 	syncChance  = 0.05 // the chance that a read is linearizable, as Sync is
@@ -48,37 +48,37 @@ func (r *run) watchSessions() {
 	q.LevelOf = func(g check.Group) uint64 { return r.monitor.newest[g].Summary().Level }
 	q.Epoch, q.ClockError, q.Partitions = raft.StampOf(r.world.Epoch()), r.clockError(), r.plan.Cluster.Partitions
 	q.KeysMove = r.plan.Resizes()
-	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, lanes: r.lanes}, q
+	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, threads: r.threads}, q
 }
 
 // endSessions stops following the logs when the workload is over. Later checks use commands that the model does not
 // support.
 func (r *run) endSessions() { r.monitor.contract.Sequential = nil }
 
-// drawSession decides whether the operations that the lane is about to submit are calls of its session.
-func (l *lane) drawSession() {
-	if l.plan.Work.Sessions == 0 || len(l.running) == 0 {
+// drawSession decides whether the operations that the thread is about to submit are calls of its session.
+func (t *thread) drawSession() {
+	if t.plan.Work.Sessions == 0 || len(t.running) == 0 {
 		return
 	}
-	chance := l.world.Stream("session", uint64(l.client.Node), uint64(l.number), uint64(l.pipeline))
-	if !chance.Chance(l.plan.Work.Sessions) {
+	chance := t.world.Stream("session", uint64(t.client.Node), uint64(t.number), uint64(t.pipeline))
+	if !chance.Chance(t.plan.Work.Sessions) {
 		return
 	}
-	if chance.Chance(renewChance) || l.session == nil {
-		l.renewSession(chance)
+	if chance.Chance(renewChance) || t.session == nil {
+		t.renewSession(chance)
 	}
-	for _, e := range l.running {
-		e.session = l.session
+	for _, e := range t.running {
+		e.session = t.session
 		e.syncs = e.onlyReads() && chance.Chance(syncChance)
 	}
 }
 
-// renewSession gives the lane a new session, which may continue another lane's session from its token. Two lanes of a
+// renewSession gives the thread a new session, which may continue another thread's session from its token. Two threads of a
 // client may also share one session.
-func (l *lane) renewSession(chance *sim.Stream) {
-	other := l.sessions.lanes[chance.IntN(len(l.sessions.lanes))]
-	if other.client == l.client && other != l && other.session != nil {
-		l.session = other.session
+func (t *thread) renewSession(chance *sim.Stream) {
+	other := t.sessions.threads[chance.IntN(len(t.sessions.threads))]
+	if other.client == t.client && other != t && other.session != nil {
+		t.session = other.session
 		return
 	}
 	var config router.SessionConfig
@@ -90,27 +90,27 @@ func (l *lane) renewSession(chance *sim.Stream) {
 	if chance.Chance(0.3) {
 		before = nil
 	}
-	l.beginSession(config, before)
+	t.beginSession(config, before)
 }
 
-// beginSession gives the lane a new session, which continues the session before unless that is nil.
-func (l *lane) beginSession(config router.SessionConfig, before *session) {
-	l.sessions.begun++
+// beginSession gives the thread a new session, which continues the session before unless that is nil.
+func (t *thread) beginSession(config router.SessionConfig, before *session) {
+	t.sessions.begun++
 	options := check.SessionOptions{MaxStaleness: config.MaxStaleness}
 	if before != nil {
 		config.After, options.After = before.routed.Token(), before.checked
 	}
 	if config.Pooled {
-		options.Pool = clientOf(l.client.Node)
+		options.Pool = clientOf(t.client.Node)
 	}
-	name := fmt.Sprintf("session %d of client %d", l.sessions.begun, l.clientNumber())
-	l.session = &session{router.NewSession(config), l.sessions.check.NewSession(name, options)}
+	name := fmt.Sprintf("session %d of client %d", t.sessions.begun, t.clientNumber())
+	t.session = &session{router.NewSession(config), t.sessions.check.NewSession(name, options)}
 }
 
 // resumeSession replaces a session whose router has crashed. Its token has survived, as it would in a cookie.
-func (l *lane) resumeSession() {
-	if l.session != nil {
-		l.beginSession(router.SessionConfig{}, l.session)
+func (t *thread) resumeSession() {
+	if t.session != nil {
+		t.beginSession(router.SessionConfig{}, t.session)
 	}
 }
 
@@ -120,19 +120,19 @@ func (e *operation) onlyReads() bool { return !slices.ContainsFunc(e.ops, store.
 func (e *operation) readsAnywhere() bool { return e.session != nil && !e.syncs && e.onlyReads() }
 
 // joinSessions puts the calls that are about to be submitted into their session.
-func (l *lane) joinSessions() {
-	for i, e := range l.running {
+func (t *thread) joinSessions() {
+	for i, e := range t.running {
 		if e.session == nil {
 			continue
 		}
 		e.call.Session, e.call.Linearizable = e.session.routed, e.syncs
 		g := groupAt(e.partitions[0])
 		e.inSession = e.session.checked.Begin(g, e.ops)
-		if e.readsAnywhere() && l.sessions.monitor.readsAtFollowers(g) {
-			l.sessions.replicatedReads++
+		if e.readsAnywhere() && t.sessions.monitor.readsAtFollowers(g) {
+			t.sessions.replicatedReads++
 		}
-		for _, before := range l.running[:i] {
-			if l.orders(before, e) || l.follows(before, e) {
+		for _, before := range t.running[:i] {
+			if t.orders(before, e) || t.follows(before, e) {
 				e.inSession.Follow(before.inSession)
 			}
 		}

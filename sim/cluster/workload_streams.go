@@ -31,30 +31,30 @@ var (
 	}
 )
 
-// drawStreamed generates a command or a transaction on streams. The first lane of a client never waits.
-func (l *lane) drawStreamed() *operation {
-	e := drawTag(l.keys.streams, l.chance)
-	e.streams, e.blocks = true, l.number > 0 && l.chance.Chance(0.6)
+// drawStreamed generates a command or a transaction on streams. The first thread of a client never waits.
+func (t *thread) drawStreamed() *operation {
+	e := drawTag(t.keys.streams, t.chance)
+	e.streams, e.blocks = true, t.number > 0 && t.chance.Chance(0.6)
 	templates, commands := streamWrites, 1
 	switch {
 	case e.blocks:
 		templates = streamWaits
-		if !l.chance.Chance(0.1) {
-			e.wait = l.drawTime(longestWait)
+		if !t.chance.Chance(0.1) {
+			e.wait = t.drawTime(longestWait)
 		}
-	case l.chance.Chance(l.plan.Work.Reads):
+	case t.chance.Chance(t.plan.Work.Reads):
 		templates = streamReads
-	case l.chance.Chance(0.04):
+	case t.chance.Chance(0.04):
 		templates = rareStreamWrites
-	case l.chance.Chance(0.15):
-		e.ops, commands = []store.Op{l.drawCommand(e, "MULTI key")}, 3
+	case t.chance.Chance(0.15):
+		e.ops, commands = []store.Op{t.drawCommand(e, "MULTI key")}, 3
 	}
 	queue := string(e.name) + "a"
-	last := int(l.seen[queue].version)
+	last := int(t.seen[queue].version)
 	filler := strings.NewReplacer("queue", queue, "log", string(e.name)+"b", "clock", string(e.name)+"c",
-		"wait", fmt.Sprint(e.wait.Milliseconds()), "recent", fmt.Sprint("1-", last), "older", fmt.Sprint("1-", max(last-1-l.chance.IntN(4), 0)))
+		"wait", fmt.Sprint(e.wait.Milliseconds()), "recent", fmt.Sprint("1-", last), "older", fmt.Sprint("1-", max(last-1-t.chance.IntN(4), 0)))
 	for range commands {
-		e.ops = append(e.ops, l.drawCommand(e, filler.Replace(pick(l, templates))))
+		e.ops = append(e.ops, t.drawCommand(e, filler.Replace(pick(t, templates))))
 	}
 	e.pipelined = !e.blocks
 	return e
@@ -67,12 +67,12 @@ var (
 
 // watchStreams checks that a reader at $ gets every entry that is added after it has begun to wait. It also remembers
 // an ID of the queue for later commands.
-func (l *lane) watchStreams(e *operation) {
+func (t *thread) watchStreams(e *operation) {
 	op, done := &e.ops[len(e.ops)-1], e.call.Done
 	e.unseen = -1
 	if e.blocks && bytes.HasSuffix(op.Key, []byte("b")) {
 		e.call.Parked = func() {
-			if length := l.peek(l.locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == store.OK {
+			if length := t.peek(t.locate(op.Key), doOp("XLEN", string(op.Key))); length.Code == store.OK {
 				e.unseen, _ = strconv.Atoi(strings.Trim(string(length.Value), ":\r\n"))
 			}
 		}
@@ -82,9 +82,9 @@ func (l *lane) watchStreams(e *operation) {
 			result := &c.Results[len(c.Results)-1]
 			if id := sequenceNumber.FindSubmatch(result.Value); id != nil {
 				first, _ := strconv.Atoi(string(id[1]))
-				l.seen[string(op.Key)] = (seenValue{version: uint64(first)})
+				t.seen[string(op.Key)] = (seenValue{version: uint64(first)})
 				if e.unseen >= 0 && first > e.unseen {
-					l.fail(check.WaitersServed, fmt.Sprintf("client %d missed the entry 1-%d while it was blocked\nrequest: %v", l.clientNumber(), e.unseen, c))
+					t.fail(check.WaitersServed, fmt.Sprintf("client %d missed the entry 1-%d while it was blocked\nrequest: %v", t.clientNumber(), e.unseen, c))
 				}
 			}
 			if bytes.Contains(result.Value, []byte("no longer exists")) { // the checks compare the reply with the store's

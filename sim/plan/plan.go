@@ -74,19 +74,19 @@ type Cluster struct {
 	Large int `yaml:"large,omitempty"`
 }
 
-// LanesPerClient is how many operations one client has in flight. The lanes share the client's sessions, so commands of
-// one session can overtake each other.
+// LanesPerClient is the number of a client's threads, which run operations concurrently. They share the client's
+// sessions, so commands of one session can overtake each other.
 const LanesPerClient = 2
 
 // Work says what the clients do.
 type Work struct {
 	Clients int           `yaml:"clients"` // numbered from 1
 	Keys    int           `yaml:"keys"`
-	Pause   time.Duration `yaml:"pause"` // mean time between two operations of a lane
+	Pause   time.Duration `yaml:"pause"` // mean time between two operations of a thread
 	Reads   float64       `yaml:"reads"` // the share of operations that only read
 	// Together is the share of commands that use several keys, and of scans.
 	Together float64 `yaml:"together,omitempty"`
-	// Ahead is the maximum number of commands that a lane submits at once. Zero means one.
+	// Ahead is the maximum number of commands that a thread submits at once. Zero means one.
 	Ahead int `yaml:"ahead,omitempty"`
 	// Cancel is the share of commands that their client cancels before they time out.
 	Cancel float64 `yaml:"cancel,omitempty"`
@@ -144,7 +144,7 @@ type Work struct {
 	Restores float64 `yaml:"restores,omitempty"`
 	// Users is the share of clients that log in as users, whose rules change about once a second.
 	Users float64 `yaml:"users,omitempty"`
-	// Only, unless empty, lists the operations to run. Each lane numbers its operations from 1. An omitted operation
+	// Only, unless empty, lists the operations to run. Each thread numbers its operations from 1. An omitted operation
 	// still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
 }
@@ -167,20 +167,20 @@ func (w Work) Typed() float64 { return w.Types + w.Expiring + w.Blocking + w.Scr
 // Families returns the sum of the shares of pipelines on families of keys.
 func (w Work) Families() float64 { return w.Spanning + w.Transfers + w.Queues }
 
-// A Selection lists some operations of one lane.
+// A Selection lists some operations of one thread.
 type Selection struct {
 	Client     int     `yaml:"client"`
-	Lane       int     `yaml:"lane"` // numbered from 0
+	Lane       int     `yaml:"lane"` // the thread, numbered from 0
 	Operations []Range `yaml:"operations"`
 }
 
-// Selects reports whether a lane runs the operation with the given number.
-func (w Work) Selects(client, lane, operation int) bool {
+// Selects reports whether a thread runs the operation with the given number.
+func (w Work) Selects(client, thread, operation int) bool {
 	if len(w.Only) == 0 {
 		return true
 	}
 	for _, s := range w.Only {
-		if s.Client != client || s.Lane != lane {
+		if s.Client != client || s.Lane != thread {
 			continue
 		}
 		for _, r := range s.Operations {

@@ -76,7 +76,7 @@ type Workload struct {
 	Reads float64 `yaml:"reads"`
 	// Together is the share of commands that use several keys, and of scans.
 	Together float64 `yaml:"together"`
-	// Ahead is the maximum number of commands that a lane submits at once. Zero means one.
+	// Ahead is the maximum number of commands that a thread submits at once. Zero means one.
 	Ahead int `yaml:"ahead"`
 	// Cancel is the share of commands that their client cancels before they time out.
 	Cancel float64 `yaml:"cancel"`

@@ -293,15 +293,15 @@ func (w Work) validate() error {
 
 // validateCost rejects runs that would take unreasonably long.
 func validateCost(duration time.Duration, clients int, w Work, n Network) error {
-	lanes := float64(clients * LanesPerClient)
-	if turns := lanes * float64(duration) / float64(w.Pause); turns > maxTurns {
-		least := time.Duration(lanes * float64(duration) / maxTurns).Round(time.Microsecond)
+	threads := float64(clients * LanesPerClient)
+	if turns := threads * float64(duration) / float64(w.Pause); turns > maxTurns {
+		least := time.Duration(threads * float64(duration) / maxTurns).Round(time.Microsecond)
 		return badField("workload.pause", "is too short (%v): %d clients would take too long to simulate for %v; use %v or more",
 			w.Pause, clients, duration, max(least, time.Microsecond))
 	}
-	// Each answer takes a round trip, and a lane submits on average about half of the maximum number of commands at
+	// Each answer takes a round trip, and a thread submits on average about half of the maximum number of commands at
 	// once.
-	operations := lanes * float64(w.Ahead+2) / 2 * float64(duration) / float64(w.Pause+2*n.Latency)
+	operations := threads * float64(w.Ahead+2) / 2 * float64(duration) / float64(w.Pause+2*n.Latency)
 	if operations > maxOperations {
 		return badField("duration", "is too long (%v): %d clients would run about %.0f million operations, and the limit is %d million; use fewer clients, a longer "+
 			"pause or a shorter duration", duration, clients, operations/1e6, maxOperations/1_000_000)
@@ -371,7 +371,7 @@ func (f Files) validate() error {
 	return nil
 }
 
-// validateOnly rejects a selection of operations for a client or a lane that does not exist, because nothing would run.
+// validateOnly rejects a selection of operations for a client or a thread that does not exist, because nothing would run.
 func (p Plan) validateOnly() error {
 	for i, s := range p.Work.Only {
 		path := fmt.Sprintf("workload.only[%d]", i)

@@ -31,7 +31,7 @@ var outcomeNames = [outcomes]string{"no answer", "answered", "failed", "outcome 
 // ended.
 type call struct {
 	node    actors.NodeID
-	track   int // the track, within its client's lane, on which it is drawn
+	track   int // the track, within its client's timeline, on which it is drawn
 	key     []byte
 	lastKey []byte // the last key of its first operation; for a blocking pop, it may be in another partition
 	begun   time.Duration

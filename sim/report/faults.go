@@ -222,48 +222,48 @@ func tellUpgrade(s plan.Strike) string {
 	return text
 }
 
-// A band is a time interval that the page highlights on the lanes of the affected nodes.
+// A band is a time interval that the page highlights on the timelines of the affected nodes.
 type band struct {
-	Lanes []int         `json:"lanes"`
-	From  time.Duration `json:"from"`
-	To    time.Duration `json:"to"`
-	Kind  string        `json:"kind"` // such as crash
-	Text  string        `json:"text"`
+	Timelines []int         `json:"timelines"`
+	From      time.Duration `json:"from"`
+	To        time.Duration `json:"to"`
+	Kind      string        `json:"kind"` // such as crash
+	Text      string        `json:"text"`
 }
 
 // bands records the intervals in which nodes were down or paused.
 type bands struct {
 	list []band
-	down map[int]int // by lane: the index of the open band, plus one
+	down map[int]int // by timeline: the index of the open band, plus one
 	held map[int]int
 }
 
-func (b *bands) changed(e *sim.Event, lane int) {
+func (b *bands) changed(e *sim.Event, timeline int) {
 	if b.down == nil {
 		b.down, b.held = map[int]int{}, map[int]int{}
 	}
 	switch e.Kind {
 	case sim.Crashed:
-		b.close(b.held, lane, e.At)
-		b.open(b.down, lane, e.At, "crash", "down: the node has lost all state except its disk")
+		b.close(b.held, timeline, e.At)
+		b.open(b.down, timeline, e.At, "crash", "down: the node has lost all state except its disk")
 	case sim.Restarted:
-		b.close(b.down, lane, e.At)
+		b.close(b.down, timeline, e.At)
 	case sim.Paused:
-		b.open(b.held, lane, e.At, "pause", "paused: the process is suspended, but its clock and disk keep running")
+		b.open(b.held, timeline, e.At, "pause", "paused: the process is suspended, but its clock and disk keep running")
 	case sim.Resumed:
-		b.close(b.held, lane, e.At)
+		b.close(b.held, timeline, e.At)
 	}
 }
 
-func (b *bands) open(which map[int]int, lane int, at time.Duration, kind, text string) {
-	b.list = append(b.list, band{Lanes: []int{lane}, From: at, To: -1, Kind: kind, Text: text})
-	which[lane] = len(b.list)
+func (b *bands) open(which map[int]int, timeline int, at time.Duration, kind, text string) {
+	b.list = append(b.list, band{Timelines: []int{timeline}, From: at, To: -1, Kind: kind, Text: text})
+	which[timeline] = len(b.list)
 }
 
-func (b *bands) close(which map[int]int, lane int, at time.Duration) {
-	if i := which[lane]; i > 0 {
+func (b *bands) close(which map[int]int, timeline int, at time.Duration) {
+	if i := which[timeline]; i > 0 {
 		b.list[i-1].To = at
-		which[lane] = 0
+		which[timeline] = 0
 	}
 }
 
@@ -286,8 +286,8 @@ func (r *Recorder) allBands(p plan.Plan) []band {
 			struck = nil // bands are drawn only on servers
 		}
 		for _, n := range append(struck, named(s)...) {
-			if lane, ran := r.lanes.byNode[actors.NodeID(n)]; ran && !slices.Contains(b.Lanes, lane) {
-				b.Lanes = append(b.Lanes, lane)
+			if timeline, ran := r.timelines.byNode[actors.NodeID(n)]; ran && !slices.Contains(b.Timelines, timeline) {
+				b.Timelines = append(b.Timelines, timeline)
 			}
 		}
 		r.addVictims(&b)
@@ -298,7 +298,7 @@ func (r *Recorder) allBands(p plan.Plan) []band {
 			continue // the absence was skipped, or already has a recorded band
 		}
 		list = append(list, band{
-			Lanes: []int{r.lanes.of(actors.NodeID(a.Node))}, From: a.From, To: cmp.Or(a.To, r.end),
+			Timelines: []int{r.timelines.of(actors.NodeID(a.Node))}, From: a.From, To: cmp.Or(a.To, r.end),
 			Kind: "absent", Text: "stays unavailable: " + a.How(),
 		})
 	}
@@ -318,7 +318,7 @@ func named(s plan.Strike) []int {
 	return nil
 }
 
-// addVictims adds the lanes on which a band's fault dropped packets to the band, and adds the affected links to its
+// addVictims adds the timelines on which a band's fault dropped packets to the band, and adds the affected links to its
 // text.
 func (r *Recorder) addVictims(b *band) {
 	var links []string
@@ -327,10 +327,10 @@ func (r *Recorder) addVictims(b *band) {
 			continue
 		}
 		sent := r.rows.list[c.sent]
-		from, to := r.lanes.actors[sent.actor].Node, r.lanes.actors[sent.other].Node
-		for _, lane := range []int{r.lanes.of(from), r.lanes.of(to)} {
-			if !slices.Contains(b.Lanes, lane) && !r.lanes.nodes[lane].IsClient() {
-				b.Lanes = append(b.Lanes, lane)
+		from, to := r.timelines.actors[sent.actor].Node, r.timelines.actors[sent.other].Node
+		for _, timeline := range []int{r.timelines.of(from), r.timelines.of(to)} {
+			if !slices.Contains(b.Timelines, timeline) && !r.timelines.nodes[timeline].IsClient() {
+				b.Timelines = append(b.Timelines, timeline)
 			}
 		}
 		if link := from.String() + "→" + to.String(); !slices.Contains(links, link) {

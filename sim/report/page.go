@@ -46,7 +46,7 @@ type head struct {
 	Late       int64         `json:"late"`   // the travel time from which a packet counts as late, in ns
 	Violations []violation   `json:"violations"`
 	Bands      []band        `json:"bands"`
-	Lanes      []lane        `json:"lanes"`
+	Timelines  []timeline    `json:"timelines"`
 	Actors     []actor       `json:"actors"`
 	Names      tables        `json:"names"`
 	Columns    []*column     `json:"columns"`
@@ -61,16 +61,16 @@ type violation struct {
 	Callouts []callout     `json:"callouts,omitempty"`
 }
 
-// A lane is the page's timeline for one node.
-type lane struct {
+// A timeline is the horizontal area of the page that shows one node.
+type timeline struct {
 	Name   string `json:"name"`
 	Client bool   `json:"client"`
 }
 
-// An actor describes one actor to the page. The first is a placeholder for no actor, on lane -1.
+// An actor describes one actor to the page. The first is a placeholder for no actor, on timeline -1.
 type actor struct {
-	Lane int    `json:"lane"`
-	Name string `json:"name"`
+	Timeline int    `json:"timeline"`
+	Name     string `json:"name"`
 }
 
 // tables holds the lookup tables for the numbers in the columns.
@@ -180,13 +180,13 @@ func (r *Recorder) head(report cluster.Report) head {
 	for _, v := range report.Violations {
 		h.Violations = append(h.Violations, r.violation(v, report.Judgement))
 	}
-	for _, n := range r.lanes.nodes {
-		h.Lanes = append(h.Lanes, lane{laneName(n), n.IsClient()})
+	for _, n := range r.timelines.nodes {
+		h.Timelines = append(h.Timelines, timeline{timelineName(n), n.IsClient()})
 	}
-	for i, a := range r.lanes.actors {
+	for i, a := range r.timelines.actors {
 		one := actor{-1, a.Name}
 		if i > 0 && a.Node != 0 {
-			one.Lane = r.lanes.of(a.Node)
+			one.Timeline = r.timelines.of(a.Node)
 		}
 		h.Actors = append(h.Actors, one)
 	}
@@ -361,11 +361,11 @@ func (r *Recorder) sheetCopies(s *sheet) (late int64) {
 }
 
 func (r *Recorder) sheetStates(s *sheet) {
-	at, lane, group := s.column("state at"), s.column("state lane"), s.column("state group")
+	at, timeline, group := s.column("state at"), s.column("state timeline"), s.column("state group")
 	role, term := s.column("state role"), s.column("state term")
 	for _, one := range r.replicas.states {
 		at.addDelta(int64(one.at))
-		lane.add(uint64(r.lanes.of(one.place.node)))
+		timeline.add(uint64(r.timelines.of(one.place.node)))
 		group.add(uint64(one.place.group))
 		role.add(uint64(one.role))
 		term.add(uint64(one.term))
@@ -373,7 +373,7 @@ func (r *Recorder) sheetStates(s *sheet) {
 }
 
 func (r *Recorder) sheetCalls(s *sheet) {
-	begun, took, lane := s.column("call begun"), s.column("call took"), s.column("call lane")
+	begun, took, timeline := s.column("call begun"), s.column("call took"), s.column("call timeline")
 	track, group, outcome := s.column("call track"), s.column("call group"), s.column("call outcome")
 	asked, told := s.column("call asked"), s.column("call told")
 	text, answer := s.column("call text"), s.column("call answer")
@@ -383,7 +383,7 @@ func (r *Recorder) sheetCalls(s *sheet) {
 		}
 		begun.addDelta(int64(c.begun))
 		took.add(uint64(c.ended - c.begun))
-		lane.add(uint64(r.lanes.of(c.node)))
+		timeline.add(uint64(r.timelines.of(c.node)))
 		track.add(uint64(c.track))
 		group.add(r.groupOfKey(c.key))
 		outcome.add(uint64(c.outcome))

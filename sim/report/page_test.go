@@ -45,7 +45,7 @@ func page(t *testing.T, scenario string, seed sim.Seed, d time.Duration, change 
 type head struct {
 	Scenario, Seed, Verdict, Command, Plan string
 	Healed                                 time.Duration
-	Lanes                                  []struct{ Name string }
+	Timelines                              []struct{ Name string }
 	Violations                             []struct {
 		Check, Text string
 		Callouts    []struct {
@@ -62,9 +62,9 @@ type head struct {
 
 // A band is a highlighted time interval on the page.
 type band struct {
-	Kind     string
-	Lanes    []int
-	From, To time.Duration
+	Kind      string
+	Timelines []int
+	From, To  time.Duration
 }
 
 func headOf(t *testing.T, page []byte) (h head) {
@@ -121,8 +121,8 @@ func TestPageMatchesReport(t *testing.T) {
 	if h.Command != "understudy sim replay leader-crash" || !strings.Contains(h.Plan, "crash") {
 		t.Errorf("command %q, plan:\n%s", h.Command, h.Plan)
 	}
-	if want := result.Plan.Cluster.Nodes + result.Plan.Work.Clients; len(h.Lanes) != want {
-		t.Errorf("%d lanes, want %d", len(h.Lanes), want)
+	if want := result.Plan.Cluster.Nodes + result.Plan.Work.Clients; len(h.Timelines) != want {
+		t.Errorf("%d timelines, want %d", len(h.Timelines), want)
 	}
 	if h.Healed < result.Plan.Duration {
 		t.Errorf("healed at %v, before the faults ended", h.Healed)
@@ -197,8 +197,8 @@ func TestCutOnPage(t *testing.T) {
 			if b.Kind != "split" {
 				continue
 			}
-			if len(b.Lanes) < result.Plan.Cluster.Nodes {
-				t.Errorf("seed %d: a split of %d nodes is on lanes %v", seed, result.Plan.Cluster.Nodes, b.Lanes)
+			if len(b.Timelines) < result.Plan.Cluster.Nodes {
+				t.Errorf("seed %d: a split of %d nodes is on timelines %v", seed, result.Plan.Cluster.Nodes, b.Timelines)
 			}
 			return
 		}
@@ -214,7 +214,7 @@ func TestAbsenceOnPage(t *testing.T) {
 				continue
 			}
 			shown := func(b band) bool {
-				return b.Kind == "absent" && len(b.Lanes) == 1 && b.From == a.From && b.To == a.To
+				return b.Kind == "absent" && len(b.Timelines) == 1 && b.From == a.From && b.To == a.To
 			}
 			if all := headOf(t, text).Bands; !slices.ContainsFunc(all, shown) {
 				t.Errorf("seed %d: nothing tells of %+v: %+v", seed, a, all)

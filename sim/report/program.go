@@ -44,7 +44,7 @@ func (r *Recorder) End(operation int, at time.Duration, o Outcome, answer string
 // newest returns the newest row if it belongs to the given node and time, and otherwise none.
 func (r *Recorder) newest(n actors.NodeID, at time.Duration) int {
 	last := len(r.rows.list) - 1
-	if row := r.rows.list[last]; row.at != at || r.lanes.actors[row.actor].Node != n {
+	if row := r.rows.list[last]; row.at != at || r.timelines.actors[row.actor].Node != n {
 		return none
 	}
 	return last
@@ -81,7 +81,7 @@ func WriteTest(w io.Writer, r *Recorder, report cluster.Report, test, command st
 	}
 	report.Answered, report.Failed, report.Unknown = count[Answered], count[Failed], count[Unknown]+count[Pending]
 	report.Missing, report.Plan.Work.Clients = nil, 0 // the simulator's own clients do not run
-	for _, n := range r.lanes.nodes {
+	for _, n := range r.timelines.nodes {
 		if n.IsClient() {
 			report.Plan.Work.Clients++
 		}

@@ -28,18 +28,18 @@ import (
 
 // A Recorder keeps what the page of one run needs. Pass its Observe method to [cluster.Run].
 type Recorder struct {
-	lanes    lanes
-	rows     rows
-	flights  flights
-	mail     mail
-	replicas replicas
-	calls    calls
-	bands    bands
-	relays   map[actors.NodeID]relay
-	places   *wire.ClusterMap // the newest map that was seen in a message, or nil
-	healed   time.Duration    // when every fault was lifted, or zero
-	end      time.Duration    // the time of the newest event
-	omitted  int              // heartbeats between nodes that were sent and not recorded
+	timelines timelines
+	rows      rows
+	flights   flights
+	mail      mail
+	replicas  replicas
+	calls     calls
+	bands     bands
+	relays    map[actors.NodeID]relay
+	places    *wire.ClusterMap // the newest map that was seen in a message, or nil
+	healed    time.Duration    // when every fault was lifted, or zero
+	end       time.Duration    // the time of the newest event
+	omitted   int              // heartbeats between nodes that were sent and not recorded
 }
 
 // maxServersWithHeartbeats is the size of the largest cluster whose page shows the heartbeats between nodes. Their
@@ -50,7 +50,7 @@ const maxServersWithHeartbeats = 20
 func NewRecorder() *Recorder {
 	r := &Recorder{relays: map[actors.NodeID]relay{}}
 	r.rows.init()
-	r.lanes.init()
+	r.timelines.init()
 	r.flights.init()
 	r.mail.init()
 	r.replicas.init()
@@ -98,7 +98,7 @@ func (r *Recorder) Observe(e *sim.Event) {
 
 // omits reports whether e sends or handles a heartbeat that the page leaves out.
 func (r *Recorder) omits(e *sim.Event) bool {
-	if _, is := e.Message.(node.Heartbeat); !is || e.Packet == 0 || r.lanes.servers <= maxServersWithHeartbeats {
+	if _, is := e.Message.(node.Heartbeat); !is || e.Packet == 0 || r.timelines.servers <= maxServersWithHeartbeats {
 		return false
 	}
 	switch {
@@ -122,7 +122,7 @@ func (r *Recorder) sent(e *sim.Event) {
 		r.places = &m
 	}
 	row := r.add(e, send, e.From, r.causeOf(e), describe(e.Message))
-	r.rows.list[row].other = r.lanes.actor(e.To)
+	r.rows.list[row].other = r.timelines.actor(e.To)
 	r.rows.about(row, group(e), word(e.Message))
 	r.flights.sent(e, row)
 }
@@ -138,7 +138,7 @@ func (r *Recorder) received(e *sim.Event) {
 		text = p.describe()
 	}
 	row := r.add(e, p.kind, e.To, p.cause, text)
-	r.rows.list[row].other = r.lanes.actor(e.From)
+	r.rows.list[row].other = r.timelines.actor(e.From)
 	if p.word == "" {
 		p.word = word(e.Message)
 	}
@@ -196,7 +196,7 @@ func (r *Recorder) changed(e *sim.Event) {
 	kind, text := happening(e)
 	row := r.add(e, kind, actors.Ref{Node: e.Node, Name: e.From.Name}, none, text)
 	r.rows.about(row, 0, e.Kind.String())
-	r.bands.changed(e, r.lanes.of(e.Node))
+	r.bands.changed(e, r.timelines.of(e.Node))
 	switch e.Kind {
 	case sim.Crashed:
 		r.mail.crashed(e.Node)
@@ -210,9 +210,9 @@ func (r *Recorder) changed(e *sim.Event) {
 // add appends a row and returns its number.
 func (r *Recorder) add(e *sim.Event, kind rowKind, who actors.Ref, cause int, text string) int {
 	if e.Node != 0 {
-		r.lanes.of(e.Node)
+		r.timelines.of(e.Node)
 	}
-	return r.rows.add(row{at: e.At, seq: e.Seq, kind: kind, actor: r.lanes.actor(who), cause: cause}, text)
+	return r.rows.add(row{at: e.At, seq: e.Seq, kind: kind, actor: r.timelines.actor(who), cause: cause}, text)
 }
 
 // A rowKind is the kind of event that a row records. The page relies on these numbers.
@@ -252,7 +252,7 @@ type row struct {
 	at      time.Duration
 	seq     uint64 // the number of the trace event; a Shown event has the previous event's number
 	kind    rowKind
-	actor   int          // the acting actor, as numbered by lanes; 0 is none
+	actor   int          // the acting actor, as numbered by timelines; 0 is none
 	other   int          // the other end of a message
 	group   raft.GroupID // the Raft group that it concerns; 0 is none
 	word    int          // the kind of message or disk request, as an index into rows.words
@@ -311,9 +311,9 @@ func (n *names) number(name string) int {
 	return i
 }
 
-// lanes numbers the nodes and the actors of a run in the order they appear. Actor 0 stands for a sender that is no
+// timelines numbers the nodes and the actors of a run in the order they appear. Actor 0 stands for a sender that is no
 // actor: the harness or a disk.
-type lanes struct {
+type timelines struct {
 	nodes   []actors.NodeID
 	byNode  map[actors.NodeID]int
 	actors  []actors.Ref
@@ -321,14 +321,14 @@ type lanes struct {
 	servers int // how many of the nodes are servers
 }
 
-func (l *lanes) init() {
+func (l *timelines) init() {
 	l.byNode = map[actors.NodeID]int{}
 	l.byActor = map[actors.Ref]int{{}: 0}
 	l.actors = []actors.Ref{{}}
 }
 
-// of returns the lane of a node.
-func (l *lanes) of(n actors.NodeID) int {
+// of returns the timeline of a node.
+func (l *timelines) of(n actors.NodeID) int {
 	i, known := l.byNode[n]
 	if !known {
 		i = len(l.nodes)
@@ -342,7 +342,7 @@ func (l *lanes) of(n actors.NodeID) int {
 }
 
 // actor returns the number of an actor.
-func (l *lanes) actor(r actors.Ref) int {
+func (l *timelines) actor(r actors.Ref) int {
 	i, known := l.byActor[r]
 	if !known {
 		i = len(l.actors)
@@ -352,8 +352,8 @@ func (l *lanes) actor(r actors.Ref) int {
 	return i
 }
 
-// laneName returns the display name of a node.
-func laneName(n actors.NodeID) string {
+// timelineName returns the display name of a node.
+func timelineName(n actors.NodeID) string {
 	if n == cluster.Operator {
 		return "operator"
 	}

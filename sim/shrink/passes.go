@@ -90,12 +90,12 @@ func periodSooner(p plan.Period, after, by time.Duration) plan.Period {
 	return plan.Period{From: p.From - by, To: p.To - by}
 }
 
-// clients removes the operations of whole lanes, and then the clients after the last client that still has work.
+// clients removes the operations of whole threads, and then the clients after the last client that still has work.
 func (s *shrinker) clients() {
 	remove(s, s.plan.Work.Only, func(p *plan.Plan, rest []plan.Selection) { p.Work.Only = orNone(rest) })
 	used := 1
-	for _, lane := range s.plan.Work.Only {
-		used = max(used, lane.Client)
+	for _, thread := range s.plan.Work.Only {
+		used = max(used, thread.Client)
 	}
 	s.least(used, s.plan.Work.Clients, func(p *plan.Plan, n int) {
 		p.Work.Clients = n
@@ -103,7 +103,7 @@ func (s *shrinker) clients() {
 	})
 }
 
-// orNone replaces an empty selection, which would mean all operations, with an operation that no lane reaches.
+// orNone replaces an empty selection, which would mean all operations, with an operation that no thread reaches.
 func orNone(only []plan.Selection) []plan.Selection {
 	if len(only) == 0 {
 		return []plan.Selection{{Client: 1, Operations: []plan.Range{{Min: 0, Max: 0}}}}
@@ -261,18 +261,18 @@ func traits(p plan.Plan) [33]any {
 		w.Notifications, w.Rising, w.Evicting, w.Jobs, w.Restores, w.Skewed, w.Users, w.LongKeys}
 }
 
-// An operation identifies one operation of a lane.
-type operation struct{ client, lane, number int }
+// An operation identifies one operation of a thread.
+type operation struct{ client, thread, number int }
 
 func (s *shrinker) operations() {
 	remove(s, operationsOf(s.plan.Work.Only), func(p *plan.Plan, rest []operation) { p.Work.Only = orNone(selections(rest)) })
 }
 
 func operationsOf(only []plan.Selection) (list []operation) {
-	for _, lane := range only {
-		for _, r := range lane.Operations {
+	for _, thread := range only {
+		for _, r := range thread.Operations {
 			for n := max(r.Min, 1); n <= r.Max; n++ {
-				list = append(list, operation{lane.Client, lane.Lane, n})
+				list = append(list, operation{thread.Client, thread.Lane, n})
 			}
 		}
 	}
@@ -282,8 +282,8 @@ func operationsOf(only []plan.Selection) (list []operation) {
 // selections is the inverse of operationsOf.
 func selections(list []operation) (only []plan.Selection) {
 	for i, o := range list {
-		if i == 0 || o.client != list[i-1].client || o.lane != list[i-1].lane {
-			only = append(only, plan.Selection{Client: o.client, Lane: o.lane})
+		if i == 0 || o.client != list[i-1].client || o.thread != list[i-1].thread {
+			only = append(only, plan.Selection{Client: o.client, Lane: o.thread})
 		}
 		ranges := &only[len(only)-1].Operations
 		if last := len(*ranges) - 1; last >= 0 && (*ranges)[last].Max == o.number-1 {
@@ -295,10 +295,10 @@ func selections(list []operation) (only []plan.Selection) {
 	return only
 }
 
-// done returns the selected operations that their lanes actually reached.
+// done returns the selected operations that their threads actually reached.
 func done(only, turns []plan.Selection) []plan.Selection {
 	came := plan.Work{Only: orNone(turns)}
-	list := slices.DeleteFunc(operationsOf(only), func(o operation) bool { return !came.Selects(o.client, o.lane, o.number) })
+	list := slices.DeleteFunc(operationsOf(only), func(o operation) bool { return !came.Selects(o.client, o.thread, o.number) })
 	return orNone(selections(list))
 }
 

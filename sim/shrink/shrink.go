@@ -25,7 +25,7 @@ type Failure struct {
 	Plan      plan.Plan        // the plan, with the node that each strike hit
 	Signature string           // the violation's signature; see [check.Violation.Signature]
 	At        time.Duration    // the simulated time at which it was detected
-	Done      []plan.Selection // the operations that the lanes had reached by then; see [cluster.Report]
+	Done      []plan.Selection // the operations that the threads had reached by then; see [cluster.Report]
 }
 
 // A Progress describes how far the minimization has got.

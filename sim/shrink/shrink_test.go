@@ -168,7 +168,7 @@ func TestUnreachedOperations(t *testing.T) {
 	fails := func(plans iter.Seq[plan.Plan]) (int, shrink.Failure) { return -1, shrink.Failure{} }
 	got := shrink.Minimize(shrink.Failure{Plan: p, At: p.Duration, Done: came}, fails, func(shrink.Progress) {})
 	if !reflect.DeepEqual(got.Work.Only, came) {
-		t.Errorf("lanes came to %v, and %v are left", came, got.Work.Only)
+		t.Errorf("threads came to %v, and %v are left", came, got.Work.Only)
 	}
 }
 

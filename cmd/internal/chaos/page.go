@@ -70,8 +70,8 @@ func (p page) Times() (ticks []tick) {
 	return ticks
 }
 
-// A lane has the faults that hit one node, or those that hit no single node. Faults that overlap are in different rows.
-type lane struct {
+// A track has the faults that hit one node, or those that hit no single node. Faults that overlap are in different rows.
+type track struct {
 	Name string
 	Rows [][]band
 }
@@ -82,8 +82,8 @@ type band struct {
 	Class string
 }
 
-// Lanes returns a lane for each initial node, and for everything else that a fault has hit.
-func (p page) Lanes() (lanes []lane) {
+// Tracks returns a track for each initial node, and for everything else that a fault has hit.
+func (p page) Tracks() (tracks []track) {
 	rows := map[ring.NodeID][][]band{}
 	for n := range p.Plan.Cluster.Nodes {
 		rows[ring.NodeID(n+1)] = [][]band{nil}
@@ -102,9 +102,9 @@ func (p page) Lanes() (lanes []lane) {
 		if id == 0 {
 			name = "cluster"
 		}
-		lanes = append(lanes, lane{name, rows[id]})
+		tracks = append(tracks, track{name, rows[id]})
 	}
-	return lanes
+	return tracks
 }
 
 // classOf returns the style of a kind of fault.

@@ -38,7 +38,7 @@ class App {
     this.refilter(() => Object.assign(this.filter, l.filter))
     this.find(l.query)
     this.select(l.selection, l.from === undefined)
-    this.showLane()
+    this.showTimeline()
   }
 
   openAtFailover() {
@@ -79,7 +79,7 @@ class App {
   resize() {
     if (byId('diagram').hidden) return
     this.drawing.resize()
-    this.showLane()
+    this.showTimeline()
     this.draw()
   }
 
@@ -118,15 +118,15 @@ class App {
     else if (band) this.view.show((band.from + band.to) / 2, Math.max(band.to - band.from, this.run.end / 100) * 3)
     else if (call !== undefined) this.view.show(this.run.callFrom[call])
     else if (row) this.view.show(this.run.at[row])
-    this.showLane()
+    this.showTimeline()
   }
 
-  // showLane scrolls to the selection's lane, if it has one. The callouts of a violation take precedence.
-  showLane() {
+  // showTimeline scrolls to the selection's timeline, if it has one. The callouts of a violation take precedence.
+  showTimeline() {
     const { row, call, band, election, violation } = this.selection
     const { run, drawing } = this
-    const lane = band ? band.lanes[0] : row ? run.lane[row] : run.callLane[call]
-    const y = election ? drawing.layout.anchor(election.lane, election.group) : drawing.layout.anchor(lane, band ? 0 : run.group[row])
+    const timeline = band ? band.timelines[0] : row ? run.timeline[row] : run.callTimeline[call]
+    const y = election ? drawing.layout.anchor(election.timeline, election.group) : drawing.layout.anchor(timeline, band ? 0 : run.group[row])
     for (const one of [y, ...calloutsOf(run, violation).map((one) => calloutY(drawing, one))]) {
       if (one !== null) drawing.show(one)
     }
@@ -145,7 +145,7 @@ class App {
     view.set(from - margin, violation.at + margin)
   }
 
-  // revealCallouts shows all callouts at once, with space for their labels. While the lanes do not fit
+  // revealCallouts shows all callouts at once, with space for their labels. While the timelines do not fit
   // into the window, it hides more of what the callouts do not concern.
   revealCallouts(list) {
     const { view, run, filter, drawing } = this
@@ -154,14 +154,14 @@ class App {
     const share = Math.min(CALLOUT / view.width, 0.4)
     const margin = ((to - from) * share) / (1 - 2 * share)
     view.set(from - margin, to + margin)
-    const others = sortedLanes(run).filter((l) => list.every((one) => one.lane !== l.i))
-    const hide = (client) => others.forEach((l) => l.client === client && filter.hiddenLanes.add(l.i))
+    const others = sortedTimelines(run).filter((l) => list.every((one) => one.timeline !== l.i))
+    const hide = (client) => others.forEach((l) => l.client === client && filter.hiddenTimelines.add(l.i))
     const steps = [() => hide(true)]
     if (list.every((one) => one.group === list[0].group)) steps.push(() => (filter.group = list[0].group))
     if (list.some((one) => one.row)) steps.push(() => hide(false))
     this.refilter(() => {
       filter.group = 0
-      filter.hiddenLanes.clear()
+      filter.hiddenTimelines.clear()
     })
     for (const step of steps) if (drawing.layout.height > drawing.height) this.refilter(step)
   }
@@ -189,7 +189,7 @@ class App {
     if (band) return this.reveal(this.selection), this.changed()
     if (!row) return
     const at = this.run.at[row]
-    this.showLane()
+    this.showTimeline()
     this.move(() => this.view.set(at - this.around(), at + this.around()))
   }
 

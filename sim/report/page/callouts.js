@@ -3,17 +3,17 @@
 // CALLOUT is the space, in px, that a label needs beside its subject.
 const CALLOUT = 120
 
-// calloutsOf returns the callouts of a violation, with their times, lanes and groups.
+// calloutsOf returns the callouts of a violation, with their times, timelines and groups.
 function calloutsOf(run, violation) {
   return (violation?.callouts ?? []).map(({ label, call, row }) => call === undefined
-    ? { label, row, from: run.at[row], to: run.at[row], lane: run.lane[row], group: run.group[row] }
-    : { label, call, from: run.callFrom[call], to: run.callTo[call], lane: run.callLane[call], group: run.callGroup[call] })
+    ? { label, row, from: run.at[row], to: run.at[row], timeline: run.timeline[row], group: run.group[row] }
+    : { label, call, from: run.callFrom[call], to: run.callTo[call], timeline: run.callTimeline[call], group: run.callGroup[call] })
 }
 
 // calloutY returns the y coordinate of the middle of a callout's subject, or null if it is hidden.
-function calloutY({ run, layout, filter }, { call, lane, group }) {
-  if (call === undefined) return layout.anchor(lane, group)
-  return filter.call(call) ? layout.stripTop(layout.byLane[lane]) + (run.callTrack[call] + 0.5) * CALL : null
+function calloutY({ run, layout, filter }, { call, timeline, group }) {
+  if (call === undefined) return layout.anchor(timeline, group)
+  return filter.call(call) ? layout.stripTop(layout.byTimeline[timeline]) + (run.callTrack[call] + 0.5) * CALL : null
 }
 
 // drawCallouts frames the subjects of the selected violation. The earliest has its label on the left

@@ -107,11 +107,11 @@ function fillKinds(app) {
 
 function fillNodes(app) {
   const { filter, run } = app
-  const lanes = sortedLanes(run)
-  byId('nodes').replaceChildren(...lanes.map((l) =>
-    check(l.name, !filter.hiddenLanes.has(l.i), (on) =>
-      app.refilter(() => (on ? filter.hiddenLanes.delete(l.i) : filter.hiddenLanes.add(l.i))))))
-  byId('nodes-name').textContent = filter.hiddenLanes.size ? 'lanes (some)' : 'lanes'
+  const timelines = sortedTimelines(run)
+  byId('nodes').replaceChildren(...timelines.map((l) =>
+    check(l.name, !filter.hiddenTimelines.has(l.i), (on) =>
+      app.refilter(() => (on ? filter.hiddenTimelines.delete(l.i) : filter.hiddenTimelines.add(l.i))))))
+  byId('nodes-name').textContent = filter.hiddenTimelines.size ? 'timelines (some)' : 'timelines'
 }
 
 // fillTabs builds the tabs that show the diagram, the linearization, both, or the plan.

@@ -39,7 +39,7 @@ class Drawing {
     this.scrollBy(0)
   }
 
-  // scrollBy scrolls the lanes, if they do not all fit.
+  // scrollBy scrolls the timelines, if they do not all fit.
   scrollBy(px) {
     const most = Math.max(0, this.layout.height - this.height)
     this.view.scroll = Math.min(Math.max(this.view.scroll + px, 0), most)
@@ -61,7 +61,7 @@ class Drawing {
     this.flag = null // the flag of a violation: {x0, x1, violation}
     this.drawn = {
       lines: 0, lost: 0, repeated: 0, late: 0, hidden: 0, bands: 0, strips: 0, calls: 0, past: 0,
-      violations: 0, healed: 0, lanes: this.layout.lanes.length, events: 0, each: false, callouts: [],
+      violations: 0, healed: 0, timelines: this.layout.timelines.length, events: 0, each: false, callouts: [],
     }
     this.dimmed = this.past.rows.length > 0
     c.fillStyle = this.p.paper
@@ -81,20 +81,20 @@ class Drawing {
   body() {
     const { c, view, layout } = this
     drawGrid(this)
-    layout.lanes.forEach((lane, k) => drawLane(this, lane, k))
+    layout.timelines.forEach((timeline, k) => drawTimeline(this, timeline, k))
     c.save()
     c.beginPath()
     c.rect(view.left, 0, view.width, Math.max(layout.height, this.height) + AXIS)
     c.clip()
     const lines = collectLines(this)
     if (isCrowd(lines)) drawLines(this, lines)
-    for (const lane of layout.lanes) {
-      if (lane.client) {
-        drawDown(this, lane)
-        drawCalls(this, lane)
+    for (const timeline of layout.timelines) {
+      if (timeline.client) {
+        drawDown(this, timeline)
+        drawCalls(this, timeline)
       } else {
-        drawReplicas(this, lane)
-        drawBands(this, lane)
+        drawReplicas(this, timeline)
+        drawBands(this, timeline)
       }
     }
     if (!isCrowd(lines)) drawLines(this, lines)
@@ -125,7 +125,7 @@ function drawGrid(d) {
   }
 }
 
-// drawAxis writes the time above the lanes.
+// drawAxis writes the time above the timelines.
 function drawAxis(d) {
   const { c, p, view } = d
   c.fillStyle = p.paper
@@ -149,7 +149,7 @@ function drawAxis(d) {
   c.fillText('simulated time', 10, 11)
 }
 
-// drawMarks draws the marks that span all lanes: violations, their callouts and the time of healing.
+// drawMarks draws the marks that span all timelines: violations, their callouts and the time of healing.
 function drawMarks(d) {
   const { c, p, run, view } = d
   c.save()
@@ -185,7 +185,7 @@ function drawViolations(d) {
   d.flag = { x0, x1, violation: chosen }
 }
 
-// drawScroll draws a scroll bar on the right if some lanes are out of view.
+// drawScroll draws a scroll bar on the right if some timelines are out of view.
 function drawScroll(d) {
   const { c, p, view, layout } = d
   if (layout.height <= d.height) return

@@ -4,7 +4,7 @@ class Filter {
   constructor(run) {
     this.run = run
     this.group = 0 // the only partition that is shown; 0 is all
-    this.hiddenLanes = new Set()
+    this.hiddenTimelines = new Set()
     this.hiddenWords = new Set()
     this.query = ''
     this.matches = [] // the matches of the query, sorted by time
@@ -14,7 +14,7 @@ class Filter {
   row(i) {
     const r = this.run
     if (this.group && r.group[i] && r.group[i] !== this.group) return false
-    if (this.hiddenLanes.has(r.lane[i]) || this.hiddenWords.has(r.word[i])) return false
+    if (this.hiddenTimelines.has(r.timeline[i]) || this.hiddenWords.has(r.word[i])) return false
     return true
   }
 
@@ -24,13 +24,13 @@ class Filter {
     const r = this.run
     const row = r.copySent[i]
     if (this.group && r.group[row] !== this.group) return false
-    return this.row(row) && !this.hiddenLanes.has(r.otherLane[row])
+    return this.row(row) && !this.hiddenTimelines.has(r.otherTimeline[row])
   }
 
   call(i) {
     const g = this.run.callGroup[i]
     if (this.group && g && g !== this.group) return false
-    return !this.hiddenLanes.has(this.run.callLane[i])
+    return !this.hiddenTimelines.has(this.run.callTimeline[i])
   }
 
   // family reports whether all, none or some of the message kinds of a family are shown.

@@ -7,7 +7,7 @@ class Glass {
     this.c = canvas.getContext('2d')
   }
 
-  // draw shows the time under the pointer, unless cursor is null. The lanes' names show the states of
+  // draw shows the time under the pointer, unless cursor is null. The timelines' names show the states of
   // their replicas at that time.
   draw(cursor) {
     const { c, drawing: d } = this
@@ -18,33 +18,33 @@ class Glass {
     c.clip()
     c.translate(0, -d.view.scroll)
     const time = cursor ?? timeToTell(d)
-    for (const lane of d.layout.lanes) drawName(c, d, lane, time)
+    for (const timeline of d.layout.timelines) drawName(c, d, timeline, time)
   }
 }
 
-// timeToTell returns the time for which the lanes' names show states if the pointer is elsewhere. That
+// timeToTell returns the time for which the timelines' names show states if the pointer is elsewhere. That
 // is the time of the selected event if it is in view, and otherwise the end of the view.
 function timeToTell({ run, view, selection }) {
   const at = selection.row ? run.at[selection.row] : selection.violation?.at
   return at >= view.from && at <= view.to ? at : Math.min(view.to, run.end)
 }
 
-// drawName draws a lane's name on its left, with the states of its replicas at a time.
-function drawName(c, d, lane, time) {
+// drawName draws a timeline's name on its left, with the states of its replicas at a time.
+function drawName(c, d, timeline, time) {
   const { p, run } = d
-  const top = d.layout.stripTop(lane)
+  const top = d.layout.stripTop(timeline)
   c.textAlign = 'left'
   c.font = '600 12px system-ui, sans-serif'
   c.fillStyle = p.ink
-  c.fillText(lane.name, 10, top + Math.min(lane.inner / 2 + 4, 13))
-  if (lane.client || lane.strip < 8) return
-  const left = Math.max(64, c.measureText(lane.name).width + 14)
-  const size = Math.min(10.5, lane.strip + 1)
+  c.fillText(timeline.name, 10, top + Math.min(timeline.inner / 2 + 4, 13))
+  if (timeline.client || timeline.strip < 8) return
+  const left = Math.max(64, c.measureText(timeline.name).width + 14)
+  const size = Math.min(10.5, timeline.strip + 1)
   c.font = `${size}px system-ui, sans-serif`
-  lane.groups.forEach((group, k) => {
-    const s = run.stateAt(lane.index, group, time)
+  timeline.groups.forEach((group, k) => {
+    const s = run.stateAt(timeline.index, group, time)
     c.fillStyle = s.role === Role.leader ? p.ink : p.muted
-    writeState(c, d, group, s, left, top + (k + 0.5) * lane.strip + size / 3)
+    writeState(c, d, group, s, left, top + (k + 0.5) * timeline.strip + size / 3)
   })
 }
 

@@ -2,7 +2,7 @@
 
 const help = [
   ['← →  or  a d', 'move in time'],
-  ['↑ ↓', 'scroll through the lanes'],
+  ['↑ ↓', 'scroll through the timelines'],
   ['+ −  or  w s', 'zoom'],
   ['0', 'show the whole run'],
   ['n  p', 'next and previous event of the selected actor, or of the run'],

@@ -38,7 +38,7 @@ function thin(list, most) {
   return list.filter((i) => (i & (step - 1)) === 0)
 }
 
-// CROWD is the number of lines from which they are drawn beneath the lanes' content, which would
+// CROWD is the number of lines from which they are drawn beneath the timelines' content, which would
 // otherwise be unreadable.
 const CROWD = 900
 
@@ -56,14 +56,14 @@ function drawLines(d, lines) {
   d.drawn.hidden = lines.total - lines.plain.length - lines.special.length
 }
 
-// ends returns the end points of a copy's line, or null if its lanes are hidden. The line of a packet
+// ends returns the end points of a copy's line, or null if its timelines are hidden. The line of a packet
 // that is dropped at once stops a third of the way.
 function ends(d, i) {
   const { run, view, layout } = d
   const row = run.copySent[i]
   const group = run.group[row]
-  const y0 = layout.anchor(run.lane[row], group)
-  let y1 = layout.anchor(run.otherLane[row], group)
+  const y0 = layout.anchor(run.timeline[row], group)
+  let y1 = layout.anchor(run.otherTimeline[row], group)
   if (y0 === null || y1 === null) return null
   const x0 = view.x(run.copyFrom[i])
   let x1 = view.x(run.copyTo[i])

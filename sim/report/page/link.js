@@ -6,7 +6,7 @@ function formatLink({ run, view, filter, selection }) {
   const { violation, band, call, row } = selection
   const parts = ['run=' + run.head.hash, `t=${Math.round(view.from / 1000)}-${Math.round(view.to / 1000)}`] // in µs
   if (filter.group) parts.push('p=' + (filter.group - 1))
-  if (filter.hiddenLanes.size) parts.push('without-lanes=' + [...filter.hiddenLanes].join('.'))
+  if (filter.hiddenTimelines.size) parts.push('without-lanes=' + [...filter.hiddenTimelines].join('.'))
   if (filter.hiddenWords.size) parts.push('without-kinds=' + [...filter.hiddenWords].join('.'))
   if (violation) parts.push('violation=' + run.head.violations.indexOf(violation))
   else if (band) parts.push('fault=' + run.head.bands.indexOf(band))
@@ -29,7 +29,7 @@ function parseLink(text, run) {
   const [partition = -1] = numbers('p', DIRECTORY).filter((p) => run.groups.includes(p + 1))
   out.filter = {
     group: partition + 1,
-    hiddenLanes: new Set(numbers('without-lanes', run.head.lanes.length)),
+    hiddenTimelines: new Set(numbers('without-lanes', run.head.timelines.length)),
     hiddenWords: new Set(numbers('without-kinds', run.words.length)),
   }
   return out

@@ -37,7 +37,7 @@ class Run {
   }
 
   readRows(t) {
-    const laneOf = Int16Array.from(this.head.actors, (a) => a.lane)
+    const timelineOf = Int16Array.from(this.head.actors, (a) => a.timeline)
     this.rows = t['row at'].length
     this.at = t['row at']
     this.kind = Uint8Array.from(t['row kind'])
@@ -45,8 +45,8 @@ class Run {
     this.other = Uint32Array.from(t['row other'])
     this.group = Uint16Array.from(t['row group'])
     this.word = Uint16Array.from(t['row word'])
-    this.lane = Int16Array.from(this.actor, (a) => laneOf[a])
-    this.otherLane = Int16Array.from(this.other, (a) => laneOf[a])
+    this.timeline = Int16Array.from(this.actor, (a) => timelineOf[a])
+    this.otherTimeline = Int16Array.from(this.other, (a) => timelineOf[a])
     this.cause = Uint32Array.from(t['row cause'], (back, i) => (back ? i - back : NONE))
     this.applied = t['row applied']
     this.groups = [...new Set(this.group)].filter((g) => g).sort((a, b) => a - b)
@@ -58,18 +58,18 @@ class Run {
   // because the disk carries state across it.
   linkRows() {
     this.before = new Uint32Array(this.rows)
-    this.applies = new Map() // "lane group" to {at, index}
+    this.applies = new Map() // "timeline group" to {at, index}
     const last = new Uint32Array(this.head.actors.length)
-    const born = new Uint32Array(this.head.lanes.length)
-    const latest = new Uint32Array(this.head.lanes.length)
+    const born = new Uint32Array(this.head.timelines.length)
+    const latest = new Uint32Array(this.head.timelines.length)
     let n = 0
     for (let i = 1; i < this.rows; i++) {
       const a = this.actor[i]
-      const lane = this.lane[i]
-      this.before[i] = lane < 0 ? NONE : this.kind[i] === Kind.crash ? latest[lane] : Math.max(last[a], born[lane])
-      last[a] = latest[lane] = i
+      const timeline = this.timeline[i]
+      this.before[i] = timeline < 0 ? NONE : this.kind[i] === Kind.crash ? latest[timeline] : Math.max(last[a], born[timeline])
+      last[a] = latest[timeline] = i
       if (this.kind[i] === Kind.restart) {
-        born[lane] = i
+        born[timeline] = i
         this.forgetApplied(i)
       }
       if (this.kind[i] === Kind.apply) this.addApplied(i, this.applied[n++])
@@ -77,7 +77,7 @@ class Run {
   }
 
   addApplied(row, index) {
-    const key = this.lane[row] + ' ' + this.group[row]
+    const key = this.timeline[row] + ' ' + this.group[row]
     let list = this.applies.get(key)
     if (!list) this.applies.set(key, (list = { at: [], index: [] }))
     list.at.push(this.at[row])
@@ -88,7 +88,7 @@ class Run {
   // next entry that each replica applies reveals its index.
   forgetApplied(row) {
     for (const [key, list] of this.applies) {
-      if (!key.startsWith(this.lane[row] + ' ')) continue
+      if (!key.startsWith(this.timeline[row] + ' ')) continue
       list.at.push(this.at[row])
       list.index.push(null)
     }
@@ -113,13 +113,13 @@ class Run {
   }
 
   readStates(t) {
-    this.replicas = new Map() // "lane group" to {lane, group, at, role, term}
+    this.replicas = new Map() // "timeline group" to {timeline, group, at, role, term}
     for (let i = 0; i < t['state at'].length; i++) {
-      const lane = t['state lane'][i]
+      const timeline = t['state timeline'][i]
       const group = t['state group'][i]
-      const key = lane + ' ' + group
+      const key = timeline + ' ' + group
       let r = this.replicas.get(key)
-      if (!r) this.replicas.set(key, (r = { lane, group, at: [], role: [], term: [] }))
+      if (!r) this.replicas.set(key, (r = { timeline, group, at: [], role: [], term: [] }))
       r.at.push(t['state at'][i])
       r.role.push(t['state role'][i])
       r.term.push(t['state term'][i])
@@ -135,18 +135,18 @@ class Run {
   // is a failover if a fault affects the previous leader of its group.
   findElections() {
     this.elections = []
-    for (const { lane, group, at, role, term } of this.replicas.values()) {
+    for (const { timeline, group, at, role, term } of this.replicas.values()) {
       role.forEach((r, i) => {
         const isNew = role[i - 1] !== Role.leader || term[i - 1] !== term[i]
-        if (r === Role.leader && isNew) this.elections.push({ lane, group, at: at[i], term: term[i] })
+        if (r === Role.leader && isNew) this.elections.push({ timeline, group, at: at[i], term: term[i] })
       })
     }
     this.elections.sort((a, b) => a.at - b.at)
     const leaders = new Map()
     for (const e of this.elections) {
       const former = leaders.get(e.group)
-      e.failover = former !== e.lane && this.head.bands.some((b) => b.from <= e.at && e.at <= b.to && b.lanes.includes(former))
-      leaders.set(e.group, e.lane)
+      e.failover = former !== e.timeline && this.head.bands.some((b) => b.from <= e.at && e.at <= b.to && b.timelines.includes(former))
+      leaders.set(e.group, e.timeline)
     }
   }
 
@@ -154,7 +154,7 @@ class Run {
     this.calls = t['call begun'].length
     this.callFrom = t['call begun']
     this.callTo = Float64Array.from(t['call took'], (d, i) => this.callFrom[i] + d)
-    this.callLane = Uint16Array.from(t['call lane'])
+    this.callTimeline = Uint16Array.from(t['call timeline'])
     this.callTrack = Uint16Array.from(t['call track'])
     this.callGroup = Uint16Array.from(t['call group'])
     this.callOutcome = Uint8Array.from(t['call outcome'])
@@ -162,11 +162,11 @@ class Run {
     this.callTold = Uint32Array.from(t['call told'])
     this.callText = t['call text']
     this.callAnswer = t['call answer']
-    this.tracks = new Array(this.head.lanes.length).fill(1)
+    this.tracks = new Array(this.head.timelines.length).fill(1)
     this.longestCall = 0
     for (let i = 0; i < this.calls; i++) {
-      const lane = this.callLane[i]
-      this.tracks[lane] = Math.max(this.tracks[lane], this.callTrack[i] + 1)
+      const timeline = this.callTimeline[i]
+      this.tracks[timeline] = Math.max(this.tracks[timeline], this.callTrack[i] + 1)
       this.longestCall = Math.max(this.longestCall, this.callTo[i] - this.callFrom[i])
     }
   }
@@ -194,16 +194,16 @@ class Run {
   }
 
   // stateAt returns the state of a replica at a time.
-  stateAt(lane, group, time) {
-    const r = this.replicas.get(lane + ' ' + group)
+  stateAt(timeline, group, time) {
+    const r = this.replicas.get(timeline + ' ' + group)
     const i = r ? after(r.at, time) - 1 : -1
     if (i < 0) return { role: Role.absent, term: 0, applied: 0 }
-    return { role: r.role[i], term: r.term[i], applied: this.appliedAt(lane, group, time) }
+    return { role: r.role[i], term: r.term[i], applied: this.appliedAt(timeline, group, time) }
   }
 
   // appliedAt returns how far a replica had applied its log, or null if that is not known.
-  appliedAt(lane, group, time) {
-    const list = this.applies.get(lane + ' ' + group)
+  appliedAt(timeline, group, time) {
+    const list = this.applies.get(timeline + ' ' + group)
     const i = list ? after(list.at, time) - 1 : -1
     return i < 0 ? 0 : list.index[i]
   }

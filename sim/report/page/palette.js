@@ -1,7 +1,7 @@
 // palette: the colours of the canvas, which come from the style sheet.
 
 const colourNames = [
-  'ink', 'muted', 'faint', 'paper', 'lane', 'lane-alt', 'grid', 'accent', 'bad', 'good', 'late', 'again',
+  'ink', 'muted', 'faint', 'paper', 'timeline', 'timeline-alt', 'grid', 'accent', 'bad', 'good', 'late', 'again',
   'election', 'replication', 'heartbeat', 'snapshot', 'client', 'other',
   'follower', 'pre-candidate', 'candidate', 'leader', 'nonvoter', 'damaged', 'on-leader', 'on-role', 'on-alarm',
   'answered', 'failed', 'unknown', 'pending', 'on-call',

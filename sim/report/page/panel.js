@@ -56,8 +56,8 @@ class Panel {
     )
   }
 
-  electionLine({ lane, group, term, failover }) {
-    return `${this.run.head.lanes[lane].name} ${failover ? 'takes over' : 'is elected in'} ${groupName(group)} (term ${term})`
+  electionLine({ timeline, group, term, failover }) {
+    return `${this.run.head.timelines[timeline].name} ${failover ? 'takes over' : 'is elected in'} ${groupName(group)} (term ${term})`
   }
 
   // event shows one row, or the operation, message or fault that it stands for, with its causal past.
@@ -77,18 +77,18 @@ class Panel {
     this.box.scrollTop = 0
   }
 
-  callout({ label, call, row, lane, from, to }) {
+  callout({ label, call, row, timeline, from, to }) {
     const { run } = this
     const when = clockText(from, 1e6) + (row ? '' : ` to ${clockText(to, 1e6)}`)
     return el('button', { class: 'item bad callout', onclick: () => this.choose({ call, row }) },
-      el('b', {}, label), el('i', {}, ` · ${run.head.lanes[lane].name} · ${when}`), el('br'), row ? rowLine(run, row) : run.callLine(call))
+      el('b', {}, label), el('i', {}, ` · ${run.head.timelines[timeline].name} · ${when}`), el('br'), row ? rowLine(run, row) : run.callLine(call))
   }
 
   title({ row, call, band, violation }) {
     const { run } = this
     if (violation) return 'Violation: ' + violation.check
     if (band) return 'Fault: ' + band.kind
-    if (call !== undefined) return 'Operation of ' + run.head.lanes[run.callLane[call]].name
+    if (call !== undefined) return 'Operation of ' + run.head.timelines[run.callTimeline[call]].name
     const word = run.words[run.word[row]]
     return `${run.head.names.kinds[run.kind[row]]} · ${word}`
   }
@@ -184,7 +184,7 @@ class Panel {
 function nextOfActor(run, row) {
   for (let i = row + 1; i < run.rows; i++) {
     if (run.actor[i] === run.actor[row]) return i
-    if (run.kind[i] === Kind.crash && run.lane[i] === run.lane[row]) return i
+    if (run.kind[i] === Kind.crash && run.timeline[i] === run.timeline[row]) return i
   }
   return NONE
 }

@@ -13,7 +13,7 @@ function drawDots(d) {
   for (let i = first; i < end; i++) {
     const shown = filter.row(i)
     if (shown) d.drawn.events++
-    if (isLandmark(run, i) ? run.lane[i] < 0 || filter.hiddenLanes.has(run.lane[i]) : !few || !shown) continue
+    if (isLandmark(run, i) ? run.timeline[i] < 0 || filter.hiddenTimelines.has(run.timeline[i]) : !few || !shown) continue
     dot(d, i, d.dimmed && !d.past.set.has(i) ? 0.12 : 0.9)
   }
   drawMatches(d)
@@ -48,8 +48,8 @@ function isLandmark(run, i) {
 // place returns where a row is on the canvas, or null.
 function place(d, row) {
   const { run, layout, view } = d
-  const lane = run.lane[row]
-  const y = lane < 0 ? AXIS + 4 + view.scroll : layout.anchor(lane, run.group[row])
+  const timeline = run.timeline[row]
+  const y = timeline < 0 ? AXIS + 4 + view.scroll : layout.anchor(timeline, run.group[row])
   return y === null || y === undefined ? null : [view.x(run.at[row]), y]
 }
 
@@ -123,7 +123,7 @@ function hit(d, px, py) {
   return null
 }
 
-// hitMark returns the violation whose flag or line is at a point above the lanes.
+// hitMark returns the violation whose flag or line is at a point above the timelines.
 function hitMark(d, px, py) {
   if (py >= AXIS || px < d.view.left) return null
   if (d.flag && px >= d.flag.x0 && px <= d.flag.x1) return { violation: d.flag.violation }

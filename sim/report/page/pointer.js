@@ -55,7 +55,7 @@ class Pointer {
   }
 
   // wheel zooms. With Shift, or sideways on a touchpad, it pans in time. With Alt, it scrolls the
-  // lanes.
+  // timelines.
   wheel(e) {
     const { app } = this
     e.preventDefault()

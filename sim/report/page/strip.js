@@ -1,4 +1,4 @@
-// strip: draws the content of lanes: the roles of replicas, faults and operations.
+// strip: draws the content of timelines: the roles of replicas, faults and operations.
 
 // A letter for each role, so that roles do not differ only by colour.
 const roleLetters = ['', '', 'F', 'P', 'C', 'L', 'N', '!']
@@ -6,67 +6,67 @@ const roleLetters = ['', '', 'F', 'P', 'C', 'L', 'N', '!']
 // RING is the radius, in px, of the ring around a selected event. Labels begin outside it.
 const RING = 9
 
-// drawLane paints the background of one lane.
-function drawLane(d, lane, k) {
+// drawTimeline paints the background of one timeline.
+function drawTimeline(d, timeline, k) {
   const { c, p, view } = d
-  c.fillStyle = k % 2 ? p['lane-alt'] : p.lane
-  c.fillRect(view.left, lane.top, view.width, lane.height)
+  c.fillStyle = k % 2 ? p['timeline-alt'] : p.timeline
+  c.fillRect(view.left, timeline.top, view.width, timeline.height)
 }
 
-// drawBands paints the faults of a lane. Each fault gets a labeled bar. While the node is not running,
-// a pattern covers the whole lane.
-function drawBands(d, lane) {
+// drawBands paints the faults of a timeline. Each fault gets a labeled bar. While the node is not running,
+// a pattern covers the whole timeline.
+function drawBands(d, timeline) {
   const { c, p, view, run } = d
-  for (const [band, row] of lane.rails.row) {
+  for (const [band, row] of timeline.rails.row) {
     const x0 = Math.max(view.x(band.from), view.left)
     const x1 = Math.min(Math.max(view.x(band.to), view.x(band.from) + 3), view.left + view.width)
     if (x1 <= view.left || x0 >= view.left + view.width) continue
     d.drawn.bands++
     const colour = faultColour(p, band.kind)
-    const y = lane.top + 2 + Math.min(row, RAILS - 1) * RAIL
+    const y = timeline.top + 2 + Math.min(row, RAILS - 1) * RAIL
     c.fillStyle = colour
-    const struck = band.lanes[0] === lane.index // the other lanes are only affected indirectly
+    const struck = band.timelines[0] === timeline.index // the other timelines are only affected indirectly
     c.globalAlpha = d.selection.band === band ? 1 : struck ? 0.85 : 0.4
     c.fillRect(x0, y, x1 - x0, RAIL - 1)
     c.globalAlpha = 0.07
-    c.fillRect(x0, lane.top, x1 - x0, lane.height)
+    c.fillRect(x0, timeline.top, x1 - x0, timeline.height)
     c.globalAlpha = 1
     if (band.kind === 'crash' || band.kind === 'pause') {
       c.fillStyle = band.kind === 'crash' ? d.patterns.crash : d.patterns.pause
-      c.fillRect(x0, d.layout.stripTop(lane), x1 - x0, lane.inner)
+      c.fillRect(x0, d.layout.stripTop(timeline), x1 - x0, timeline.inner)
     }
     d.zones.push({ x0, x1, y0: y, y1: y + RAIL, band })
     if (row < RAILS) label(d, band.kind, x0, x1, y + RAIL - 2, struck ? p.paper : p.ink, '600 8.5px system-ui, sans-serif')
   }
 }
 
-// drawDown paints the intervals in which a client is not running. A client's lane has no rows for
+// drawDown paints the intervals in which a client is not running. A client's timeline has no rows for
 // faults.
-function drawDown(d, lane) {
+function drawDown(d, timeline) {
   const { c, view, run } = d
   for (const band of run.head.bands) {
-    if (band.kind !== 'crash' || !band.lanes.includes(lane.index)) continue
+    if (band.kind !== 'crash' || !band.timelines.includes(timeline.index)) continue
     const x0 = Math.max(view.x(band.from), view.left)
     const x1 = Math.min(Math.max(view.x(band.to), view.x(band.from) + 3), view.left + view.width)
     if (x1 <= view.left || x0 >= view.left + view.width) continue
     d.drawn.bands++
     c.fillStyle = d.patterns.crash
-    c.fillRect(x0, lane.top, x1 - x0, lane.height)
-    d.zones.push({ x0, x1, y0: lane.top, y1: lane.top + lane.height, band })
+    c.fillRect(x0, timeline.top, x1 - x0, timeline.height)
+    d.zones.push({ x0, x1, y0: timeline.top, y1: timeline.top + timeline.height, band })
   }
 }
 
 // drawReplicas paints one strip for each replica of a node.
-function drawReplicas(d, lane) {
-  let y = d.layout.stripTop(lane)
-  for (const group of lane.groups) {
-    const r = d.run.replicas.get(lane.index + ' ' + group)
-    if (r) drawReplica(d, lane, r, y, lane.strip - 1)
-    y += lane.strip
+function drawReplicas(d, timeline) {
+  let y = d.layout.stripTop(timeline)
+  for (const group of timeline.groups) {
+    const r = d.run.replicas.get(timeline.index + ' ' + group)
+    if (r) drawReplica(d, timeline, r, y, timeline.strip - 1)
+    y += timeline.strip
   }
 }
 
-function drawReplica(d, lane, r, y, height) {
+function drawReplica(d, timeline, r, y, height) {
   const { c, p, view } = d
   d.drawn.strips++
   let i = Math.max(0, after(r.at, view.from) - 1)
@@ -126,7 +126,7 @@ function drawLabels(d) {
 // rises from the bottom of its strip to the top over the run.
 function drawProgress(d, r, y, height) {
   const { c, p, view, run } = d
-  const list = run.applies.get(r.lane + ' ' + r.group)
+  const list = run.applies.get(r.timeline + ' ' + r.group)
   if (!list || height < 8) return
   const top = run.highest[r.group]
   c.strokeStyle = p.ink
@@ -136,7 +136,7 @@ function drawProgress(d, r, y, height) {
   let begun = false
   for (let x = view.left; x <= view.left + view.width; x += 3) {
     const time = view.time(x)
-    const { role, applied } = run.stateAt(r.lane, r.group, time)
+    const { role, applied } = run.stateAt(r.timeline, r.group, time)
     if (time > run.end || role <= Role.down || applied === null) {
       begun = false
       continue
@@ -150,12 +150,12 @@ function drawProgress(d, r, y, height) {
 }
 
 // drawCalls paints the operations of a client as bars.
-function drawCalls(d, lane) {
+function drawCalls(d, timeline) {
   const { c, p, view, run, filter } = d
-  const top = d.layout.stripTop(lane)
+  const top = d.layout.stripTop(timeline)
   const first = after(run.callFrom, view.from - run.longestCall - 1)
   for (let i = first; i < run.calls && run.callFrom[i] < view.to; i++) {
-    if (run.callLane[i] !== lane.index || run.callTo[i] < view.from || !filter.call(i)) continue
+    if (run.callTimeline[i] !== timeline.index || run.callTo[i] < view.from || !filter.call(i)) continue
     const x0 = Math.max(view.x(run.callFrom[i]), view.left)
     const x1 = Math.min(Math.max(view.x(run.callTo[i]), x0 + 1.5), view.left + view.width)
     d.drawn.calls++

@@ -1,4 +1,4 @@
-// view: the time range and the lanes that are on the screen.
+// view: the time range and the timelines that are on the screen.
 
 // NARROWEST is the shortest time range that the view can show, in ns.
 const NARROWEST = 2000

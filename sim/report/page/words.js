@@ -2,8 +2,8 @@
 
 function actorName(run, i) {
   const a = run.head.actors[i]
-  if (a.lane < 0) return 'the simulator'
-  return run.head.lanes[a.lane].name + (a.name ? '/' + a.name : '')
+  if (a.timeline < 0) return 'the simulator'
+  return run.head.timelines[a.timeline].name + (a.name ? '/' + a.name : '')
 }
 
 // rowLine describes a row in one line.
@@ -28,7 +28,7 @@ function rowLine(run, row) {
 
 function localLine(run, row, who, text) {
   const other = run.head.actors[run.other[row]]
-  if (other.lane < 0) return `${who} gets a request: ${text}`
+  if (other.timeline < 0) return `${who} gets a request: ${text}`
   return `${who} receives from ${other.name} on the same node: ${text}`
 }
 
@@ -74,7 +74,7 @@ function firstLine(text) {
 
 // bandNames names the node that a fault hit, and the other nodes that it affected.
 function bandNames(run, band) {
-  const [struck, ...others] = band.lanes.map((l) => run.head.lanes[l].name)
+  const [struck, ...others] = band.timelines.map((l) => run.head.timelines[l].name)
   const felt = others.length ? ` (also ${others.sort().join(', ')})` : ''
   return (struck ?? '') + felt
 }

@@ -53,7 +53,7 @@ function beginning(p) {
 
 function wholeRun(p) {
   const d = p.drawn()
-  must(d.lanes === p.run.head.lanes.length, 'lanes drawn:', d.lanes)
+  must(d.timelines === p.run.head.timelines.length, 'timelines drawn:', d.timelines)
   must(d.lines > 100, 'lines drawn:', d.lines)
   must(d.lost > 0, 'lost messages drawn:', d.lost)
   must(d.strips > 0, 'strips of replicas drawn:', d.strips)
@@ -61,8 +61,8 @@ function wholeRun(p) {
   must(d.bands > 0, 'faults drawn:', d.bands)
   must(d.violations === p.run.head.violations.length, 'violations drawn:', d.violations)
   must(d.healed === 1, 'healing drawn:', d.healed)
-  const { bands, lanes } = p.run.head
-  const own = { lanes: [lanes.findIndex((l) => l.client)], from: 0, to: p.run.end, kind: 'crash', text: 'down' }
+  const { bands, timelines } = p.run.head
+  const own = { timelines: [timelines.findIndex((l) => l.client)], from: 0, to: p.run.end, kind: 'crash', text: 'down' }
   bands.push(own)
   must(p.drawn().bands === d.bands + 1, 'the crash of a client is not drawn')
   bands.splice(bands.indexOf(own), 1)
@@ -140,11 +140,11 @@ function clicks(p) {
   const restart = p.rowsOf('restart').at(-1)
   const crash = run.before[restart]
   must(run.head.names.kinds[run.kind[crash]] === 'crash', 'a restart follows', p.textOf(crash))
-  must(run.lane[run.before[crash]] === run.lane[crash], 'a crash does not follow what its node did')
-  const [lane, group] = [run.lane[restart], [...run.replicas.values()].find((r) => r.lane === run.lane[restart]).group]
-  must(run.appliedAt(lane, group, run.at[crash]) > 0, 'a node crashed that had applied nothing')
-  must(run.appliedAt(lane, group, run.at[restart]) === null, 'a node that begins to run is said to have applied', run.appliedAt(lane, group, run.at[restart]))
-  must(run.appliedAt(lane, group, run.end) > 0, 'how far the node has applied is not known any more')
+  must(run.timeline[run.before[crash]] === run.timeline[crash], 'a crash does not follow what its node did')
+  const [timeline, group] = [run.timeline[restart], [...run.replicas.values()].find((r) => r.timeline === run.timeline[restart]).group]
+  must(run.appliedAt(timeline, group, run.at[crash]) > 0, 'a node crashed that had applied nothing')
+  must(run.appliedAt(timeline, group, run.at[restart]) === null, 'a node that begins to run is said to have applied', run.appliedAt(timeline, group, run.at[restart]))
+  must(run.appliedAt(timeline, group, run.end) > 0, 'how far the node has applied is not known any more')
   app.select({ row: sent })
   press('n')
   must(app.selection.row > sent, 'n did not go on')
@@ -153,7 +153,7 @@ function clicks(p) {
 }
 
 // The pointer's overlay also follows the view, and does not redraw the diagram. Without a pointer, the
-// lanes' names show the states at the selected event.
+// timelines' names show the states at the selected event.
 function points(p) {
   const { app, run } = p
   const row = p.rowsOf('receive', 'AcceptEntries').at(-5)
@@ -175,27 +175,27 @@ function points(p) {
   press('Escape')
 }
 
-// If the lanes do not fit, the view scrolls to the selection's lane, and keeps it in view when the
+// If the timelines do not fit, the view scrolls to the selection's timeline, and keeps it in view when the
 // space shrinks.
 function scrolls(p) {
   const { app, run } = p
   const stage = document.getElementById('stage')
   const inSight = (y) => y > app.view.scroll + 30 && y < app.view.scroll + stage.clientHeight
-  const last = run.head.lanes.findIndex((l) => l.name === 'node 3')
+  const last = run.head.timelines.findIndex((l) => l.name === 'node 3')
   stage.style.maxHeight = '220px'
   app.resize()
-  app.select({ row: run.lane.findLastIndex((l) => l === last) }, true)
-  must(inSight(p.pointOf(app.selection.row)[1]), 'what is selected is on a lane out of sight')
+  app.select({ row: run.timeline.findLastIndex((l) => l === last) }, true)
+  must(inSight(p.pointOf(app.selection.row)[1]), 'what is selected is on a timeline out of sight')
   app.drawing.scrollBy(-1e4)
   press('z')
-  must(inSight(p.pointOf(app.selection.row)[1]), 'z leads to a lane out of sight')
+  must(inSight(p.pointOf(app.selection.row)[1]), 'z leads to a timeline out of sight')
   stage.style.maxHeight = '150px'
   app.resize()
   must(inSight(p.pointOf(app.selection.row)[1]), 'with less space the selection is out of sight')
   app.drawing.scrollBy(-1e4)
   const [band] = run.head.bands
   app.select({ band }, true)
-  must(inSight(app.drawing.layout.anchor(band.lanes[0], 0)), 'the lane of a fault is out of sight')
+  must(inSight(app.drawing.layout.anchor(band.timelines[0], 0)), 'the timeline of a fault is out of sight')
   stage.style.maxHeight = ''
   app.resize()
   press('Escape')
@@ -235,9 +235,9 @@ function filters(p) {
   app.refilter(() => app.filter.setFamily(4, false))
   must(count() < all, 'hiding a family of messages hides nothing')
   app.refilter(() => app.filter.setFamily(4, true))
-  app.refilter(() => app.filter.hiddenLanes.add(0))
-  must(p.drawn().lanes === p.run.head.lanes.length - 1, 'hiding a lane hides nothing')
-  app.refilter(() => app.filter.hiddenLanes.clear())
+  app.refilter(() => app.filter.hiddenTimelines.add(0))
+  must(p.drawn().timelines === p.run.head.timelines.length - 1, 'hiding a timeline hides nothing')
+  app.refilter(() => app.filter.hiddenTimelines.clear())
   const strips = p.drawn().strips
   press(']')
   must(p.drawn().strips < strips, 'one partition has as many strips as all')
@@ -329,17 +329,17 @@ function linksHoldEverything(app, run) {
   const states = [{ violation: run.head.violations[1] }, { band: run.head.bands[1] }, { row: 77 }]
   for (const selection of states) {
     app.select(selection)
-    app.refilter(() => (app.filter.group = 1, app.filter.hiddenLanes.add(1), app.filter.setFamily(2, false)))
+    app.refilter(() => (app.filter.group = 1, app.filter.hiddenTimelines.add(1), app.filter.setFamily(2, false)))
     app.writeLink()
     const link = location.hash
     app.select({})
-    app.refilter(() => (app.filter.group = 0, app.filter.hiddenLanes.clear(), app.filter.hiddenWords.clear()))
+    app.refilter(() => (app.filter.group = 0, app.filter.hiddenTimelines.clear(), app.filter.hiddenWords.clear()))
     app.follow(link)
     const [[what, value]] = Object.entries(selection)
     must(app.selection[what] === value, 'a link loses the selected', what, link)
-    must(app.filter.group === 1 && app.filter.hiddenLanes.has(1) && app.filter.family(2) === 'none', 'a link loses what is hidden', link)
+    must(app.filter.group === 1 && app.filter.hiddenTimelines.has(1) && app.filter.family(2) === 'none', 'a link loses what is hidden', link)
   }
-  app.refilter(() => (app.filter.group = 0, app.filter.hiddenLanes.clear(), app.filter.hiddenWords.clear()))
+  app.refilter(() => (app.filter.group = 0, app.filter.hiddenTimelines.clear(), app.filter.hiddenWords.clear()))
 }
 
 async function tabs(p) {
