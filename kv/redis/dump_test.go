@@ -31,7 +31,7 @@ type realPayload struct {
 
 // realPayloads returns the DUMP payloads that were recorded from real servers.
 var realPayloads = sync.OnceValue(func() (all []realPayload) {
-	files, _ := filepath.Glob("../internal/rdb/testdata/*.txt")
+	files, _ := filepath.Glob("../internal/data/rdb/testdata/*.txt")
 	for _, file := range files {
 		table, _ := os.ReadFile(file)
 		for line := range strings.Lines(string(table)) {
