@@ -50,8 +50,10 @@ func (c *Call) inherit(parent *Call, role childRole) {
 	case asKeyspacePart:
 		// A keyless call joins no batch, so it needs no stream. Its reply has no limit, because stores bound a scan's page.
 	case asSingleWrite:
-		// The series outlasts its writes, and cancels them if the node's service ends.
+		// The series outlasts its writes, and cancels them if the node's service ends. The reply to a write has no limit,
+		// but SpareBytes also lets a call outlast an overload: see [Call.keepsTrying].
 		c.Stream, c.Pipelined, c.Ordered = parent.Stream, parent.Pipelined, parent.isOnlyOrdered()
+		c.SpareBytes = parent.SpareBytes
 	case asSingleRead:
 		// The series becomes a single read itself, so each read depends on the node's service separately.
 		c.Stream, c.Pipelined, c.Ordered = parent.Stream, parent.Pipelined, parent.isOnlyOrdered()

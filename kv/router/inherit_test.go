@@ -16,7 +16,7 @@ var inheritedBy = [childRoleCount]string{
 	asReadRun:     "MasterEpoch Pipelined SpareBytes write layout needsLeader readyAt Stream",
 	asPlaceholder: "MasterEpoch Partition layout home",
 	asKeysPart:    "Stream Pipelined SpareBytes ReplyBytes",
-	asSingleWrite: "MasterEpoch Stream Pipelined Ordered",
+	asSingleWrite: "MasterEpoch Stream Pipelined Ordered SpareBytes",
 	asSingleRead:  "MasterEpoch Stream Pipelined Ordered SpareBytes ReplyBytes NeedsService abandoned",
 	asPop:         "MasterEpoch",
 }

@@ -112,32 +112,44 @@ func TestUnreservedWriteIsNotSentBeforeItHasMemory(t *testing.T) {
 	}
 }
 
+// refuseAsOverloaded refuses the writes of a key for 20 seconds. Meanwhile other writes to its partition may complete.
+func (s *harness) refuseAsOverloaded(key string, othersWrite bool) {
+	for range 200 {
+		if othersWrite {
+			s.submit(put("{" + key + "}other"))
+		}
+		for _, q := range s.requests() {
+			if len(q.Ops) > 0 && string(q.Ops[0].Key) == key {
+				s.turnDown(q, message.Overloaded, 1)
+			} else {
+				s.apply(q)
+			}
+		}
+		s.pass(100 * time.Millisecond)
+	}
+}
+
 func TestLimitedCallOutlastsOverloadWhileOthersComplete(t *testing.T) {
 	s := newLargeHarness(t)
 	var lacks []int
-	c := s.submit(limited(put("refused"), &lacks))[0]
-	serve := func(othersWrite bool) {
-		for range 200 {
-			if othersWrite {
-				s.submit(put("other"))
-			}
-			for _, q := range s.requests() {
-				if len(q.Ops) > 0 && string(q.Ops[0].Key) == "refused" {
-					s.turnDown(q, message.Overloaded, 1)
-				} else {
-					s.apply(q)
-				}
-			}
-			s.pass(100 * time.Millisecond)
-		}
-	}
-	serve(true)
+	c := s.submit(limited(put("a"), &lacks))[0]
+	s.refuseAsOverloaded("a", true)
 	if done(c) {
 		t.Fatalf("the call has ended with %v", c.Err)
 	}
-	serve(false)
+	s.refuseAsOverloaded("a", false)
 	if codeOf(t, c) != Overloaded {
 		t.Errorf("the call ends with %v", c.Err)
+	}
+}
+
+func TestDividedSeriesOutlastsOverloadWhileOthersComplete(t *testing.T) {
+	s := newNewestHarness(t, 2)
+	var lacks []int
+	c := s.submit(limited(putEach("aab"), &lacks))[0]
+	s.refuseAsOverloaded("a", true)
+	if done(c) {
+		t.Fatalf("the series has ended with %v", c.Errs)
 	}
 }
 
