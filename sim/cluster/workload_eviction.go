@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"reflect"
 	"slices"
@@ -139,6 +140,7 @@ func (r *run) checkEviction() {
 	r.checkWritesThatNeverFit()
 
 	const bursts, writesPerBurst = 8, 4
+	repeatedPushes := 0
 	for burst := range bursts {
 		var calls []*router.Call
 		for i := range writesPerBurst {
@@ -146,9 +148,10 @@ func (r *run) checkEviction() {
 		}
 		r.expectWrites(calls...)
 		key := []byte("queue")
-		r.expectWrites(&router.Call{Ops: []store.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
+		repeatedPushes += r.expectWrites(&router.Call{Ops: []store.Op{publishScript.Op([][]byte{key, []byte("RPUSH"), key, []byte("job")}, 1, false)}})
 	}
-	if jobs := r.ask(0, doOp("LLEN", "queue")); !r.over() && receivers(jobs) != bursts {
+	jobs := r.ask(0, doOp("LLEN", "queue"))
+	if extra := int(receivers(jobs)) - bursts; !r.over() && (extra < 0 || extra > repeatedPushes) {
 		r.failf(check.EvictionMakesRoom, "a queue outside the scope has %q of its %d jobs", jobs.Value, bursts)
 	}
 	isCoherent := func() bool {
@@ -288,17 +291,27 @@ func (r *run) checkEvictionSettings() {
 	}
 }
 
-// expectWrites submits writes together, and checks that all succeed.
-func (r *run) expectWrites(calls ...*router.Call) {
-	unanswered := len(calls)
-	for _, c := range calls {
-		c.Timeout, c.Done = healLimit, func(*router.Call) { unanswered-- }
+// expectWrites submits writes together, and checks that all succeed. A plan can make the sessions' TTL shorter than the time
+// for which a write may wait for eviction. A write that outlasts its session has an unknown outcome, so it is repeated once.
+func (r *run) expectWrites(calls ...*router.Call) (repeats int) {
+	unanswered, began := len(calls), r.world.Now()
+	for i, c := range calls {
+		c.Timeout, c.Done = healLimit, func(*router.Call) {
+			if !errors.Is(c.Err, router.ErrUnknown) || r.world.Now()-began <= sessionTTL(r.plan) {
+				unanswered--
+				return
+			}
+			repeats++
+			calls[i] = &router.Call{Ops: c.Ops, Timeout: healLimit, Done: func(*router.Call) { unanswered-- }}
+			r.world.Send(r.clients[0], router.Submit{Calls: calls[i : i+1]})
+		}
 	}
-	r.world.Send(r.clients[0], router.Submit{Calls: calls})
+	r.world.Send(r.clients[0], router.Submit{Calls: slices.Clone(calls)})
 	r.waitFor(func() bool { return unanswered == 0 }, healLimit)
 	for _, c := range calls {
 		if !r.over() && (len(c.Results) == 0 || outcomeOf(c.Results) != store.OK) {
 			r.failf(check.EvictionMakesRoom, "a write failed although keys could be evicted: %v, %v\nrequest: %v", c.Results, c.Err, c)
 		}
 	}
+	return repeats
 }
