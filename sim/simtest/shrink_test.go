@@ -54,7 +54,7 @@ func TestShrink(t *testing.T) {
 	t.Setenv("TMPDIR", folder)
 	t.Setenv("SIMTEST_SHRINK", "20s")
 	out := runWrong(t, "TestImpatient")
-	if !strings.Contains(out, "the same failure occurs with 1 fault of ") || len(regexp.MustCompile(`\n +at [0-9.]+ s `).FindAllString(out, -1)) != 1 {
+	if !strings.Contains(out, "the same failure occurs with 1 of ") || len(regexp.MustCompile(`\n +at [0-9.]+ s `).FindAllString(out, -1)) != 1 {
 		t.Errorf("it was not found that one fault is enough:\n%s", out)
 	}
 	command := regexp.MustCompile(`run it: +(.*) go test \S+ -run (.*)`).FindStringSubmatch(out)
