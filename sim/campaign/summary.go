@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
 	"github.com/understudy-kv/understudy/sim/internal/plural"
@@ -74,6 +75,7 @@ type Totals struct {
 	LongestPauseWithMajority float64        `json:"longestPauseWithMajoritySeconds"`
 	Faults                   map[string]int `json:"faults"`
 	Marks                    Marks          `json:"marks"`
+	Exemptions               map[string]int `json:"exemptions"` // the number of runs in which each exemption applied
 	faultNames               []string       // in the order first seen
 	traces                   hash.Hash64
 	pauses                   cluster.Pauses
@@ -81,7 +83,10 @@ type Totals struct {
 }
 
 func newTotals() Totals {
-	return Totals{Verdicts: map[string]int{}, Faults: map[string]int{}, Marks: newMarks(), traces: fnv.New64a()}
+	return Totals{
+		Verdicts: map[string]int{}, Faults: map[string]int{}, Marks: newMarks(), Exemptions: exempt.NewCounts(exempt.Rows(false)),
+		traces: fnv.New64a(),
+	}
 }
 
 func (t *Totals) add(o Outcome) {
@@ -102,6 +107,7 @@ func (t *Totals) add(o Outcome) {
 	t.Terms += r.Terms
 	t.addPauses(o)
 	t.Marks.add(r)
+	exempt.Counts(t.Exemptions).Add(r.Exemptions)
 	for _, f := range r.Faults {
 		if !slices.Contains(t.faultNames, f.Name) {
 			t.faultNames = append(t.faultNames, f.Name)

@@ -178,6 +178,7 @@ func TestSummaryForms(t *testing.T) {
 	s := mixed(t)
 	for _, tally := range []*campaign.Totals{&s.Totals, &s.Scenarios[0].Totals, &s.Scenarios[1].Totals} {
 		tally.Marks = campaign.Marks{"raft/forced-vote": 3, "raft/rest-begun": 0, "client/resent": 1}
+		tally.Exemptions = map[string]int{"election-in-drill": 2, "slow-sync-in-drill": 0}
 	}
 	s.SetPlanFile(&s.Failures[1], "plans/"+s.Failures[1].FileName())
 	var text, junit bytes.Buffer

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
@@ -114,7 +115,8 @@ func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	}
 	d.ended = true
 	d.sleep(promptly) // a slow sync may be in progress
-	if !d.stalled && !d.run.over() && d.run.monitor.consensus.NewestTerm(d.group()) == d.term {
+	elected := d.run.monitor.consensus.NewestTerm(d.group()) != d.term
+	if !d.run.over() && !d.run.excused.Excuses(exempt.ElectionInDrill, elected) && !d.run.excused.Excuses(exempt.SlowSyncInDrill, d.stalled) {
 		d.run.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
 	}
 }

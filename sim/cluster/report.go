@@ -43,6 +43,8 @@ type Report struct {
 	Stats     sim.Stats
 	Judgement check.HistoryResult
 	Bands     []check.Annotation // when each fault was in force
+	// Exemptions has the sorted names of the exemptions that applied. docs/checks.md lists them.
+	Exemptions []string
 }
 
 // A Count is how often something happened.
@@ -92,6 +94,7 @@ func (r *run) judge() Report {
 	}
 	report.Violations = r.violations
 	report.Missing = r.missing(report)
+	report.Exemptions = r.excused.Names()
 	report.Verdict = verdict(report)
 	return report
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -25,18 +26,19 @@ import (
 
 // runFlags are the flags of sim run.
 type runFlags struct {
-	seeds     int
-	first     uint64
-	budget    time.Duration
-	shard     string
-	stopAfter int
-	repeat    float64
-	workers   int
-	json      bool
-	marks     bool
-	junit     string
-	plans     string
-	profile   string
+	seeds      int
+	first      uint64
+	budget     time.Duration
+	shard      string
+	stopAfter  int
+	repeat     float64
+	workers    int
+	json       bool
+	marks      bool
+	exemptions bool
+	junit      string
+	plans      string
+	profile    string
 	variation
 }
 
@@ -86,6 +88,7 @@ func (f *runFlags) declare(cmd *cobra.Command) {
 	flags.IntVar(&f.workers, "workers", runtime.GOMAXPROCS(0), "`number` of simulations to run in parallel")
 	flags.BoolVar(&f.json, "json", false, "print the summary as JSON")
 	flags.BoolVar(&f.marks, "marks", false, "print how many runs reached each mark (a rarely executed code path)")
+	flags.BoolVar(&f.exemptions, "exemptions", false, "print in how many runs each exemption excused a failure or skipped a test")
 	flags.StringVar(&f.junit, "junit", "", "`file` to write the summary to as JUnit XML")
 	f.variation.declare(cmd)
 	flags.StringVar(&f.plans, "save-plans", "", "`directory` in which to save the plan of the shortest run of each distinct failure")
@@ -260,6 +263,9 @@ func (f runFlags) write(sum *campaign.Summary, work campaign.Work, out io.Writer
 	}
 	if f.marks {
 		sum.PrintMarks(out)
+	}
+	if f.exemptions {
+		exempt.Counts(sum.Exemptions).Print(out, sum.Runs)
 	}
 	sum.Print(folded(out))
 	return failed

@@ -1,0 +1,4 @@
+package exempt
+
+// The exemptions of the Redis clients in cmd/internal/blackbox.
+var _ = frontEnd
