@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/published"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -206,7 +207,7 @@ type Actor struct {
 	coordinator     *partition                      // nil until there is a map
 	spanningScripts map[uint64]time.Duration        // see hasSpannedBefore
 	floors          []*floor                        // one for each partition; only appended to
-	published       []publication                   // the oldest first
+	published       published.List                  // where its calls have published
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
 	followerHeardAt time.Duration                   // when [ActorConfig.ReadsAt] last responded, for any partition
 	refusing        []actors.NodeID                 // the nodes that refuse the user's login

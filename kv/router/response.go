@@ -162,7 +162,7 @@ func (p *partition) handleReply(ctx actors.Context, from actors.NodeID, c *Call,
 		}
 		p.fence.logged = max(p.fence.logged, reply.MasterEpoch)
 		p.committed, c.changedAt = max(p.committed, uint64(r.Stamp)), reply.ChangedAt
-		a.notePublished(reply.Published)
+		a.published.Note(reply.Published, a.now)
 		p.handleResults(c, r, reply.Results)
 	case store.Invalid:
 		a.reject(c, errInvalid)

@@ -51,6 +51,23 @@ func stepIDsIn(b []byte) (ids []StepID) {
 	return ids
 }
 
+const positionBytes = 2 * 8
+
+func appendPositionWords(b []byte, positions []MessagePosition) []byte {
+	for _, at := range positions {
+		b = appendWords(b, uint64(at.Partition), at.Stamp)
+	}
+	return b
+}
+
+// positionsIn is the inverse of appendPositionWords. It reports false if the bytes are malformed.
+func positionsIn(b []byte) (positions []MessagePosition, ok bool) {
+	for ; len(b) >= positionBytes && word(b, 0) < ring.Slots; b = b[positionBytes:] {
+		positions = append(positions, MessagePosition{int(word(b, 0)), word(b, 1)})
+	}
+	return positions, len(b) == 0
+}
+
 func appendWords(b []byte, words ...uint64) []byte {
 	for _, w := range words {
 		b = binary.LittleEndian.AppendUint64(b, w)
@@ -107,6 +124,9 @@ type Decision struct {
 	Epoch   uint64
 	Steps   []CommittedStep
 	Answers []Answer
+	// Published, unless empty, replaces the positions that partition 0 keeps for later coordinators: see [Result.Published].
+	// It needs [LimitsLevel].
+	Published []MessagePosition
 }
 
 // A CommittedStep is a step that a partition has to run for real.
@@ -132,7 +152,7 @@ const (
 
 // Op returns the operation that makes the decision. Its arguments refer to the replies.
 func (d Decision) Op() Op {
-	o := Op{Kind: Decide, Version: d.Epoch}
+	o := Op{Kind: Decide, Version: d.Epoch, End: appendPositionWords(nil, d.Published)}
 	for _, step := range d.Steps {
 		o.Value = step.ID.appendTo(appendWords(o.Value, uint64(step.Partition)))
 	}
@@ -157,6 +177,9 @@ func (o *Op) decision(p pacer) (d Decision, ok bool) {
 		return d, false
 	}
 	d.Epoch = o.Version
+	if d.Published, ok = positionsIn(o.End); !ok {
+		return d, false
+	}
 	for b := range slices.Chunk(o.Value, committedStepBytes) {
 		if word(b, 0) >= ring.Slots {
 			return d, false

@@ -4,9 +4,10 @@ import "slices"
 
 // decisions are what partition 0 knows about rounds.
 type decisions struct {
-	term      uint64   // the term in which the coordinator's node leads this partition
-	epoch     uint64   // the stamp of the last OpenEpoch
-	committed []StepID // by partition
+	term      uint64            // the term in which the coordinator's node leads this partition
+	epoch     uint64            // the stamp of the last OpenEpoch
+	committed []StepID          // by partition
+	published []MessagePosition // the last [Decision.Published]
 }
 
 // openEpoch makes all earlier coordinators unable to decide. A deposed coordinator's request may arrive late. It must
@@ -21,7 +22,7 @@ func (s *Store) openEpoch(term uint64) Result {
 	if pending := s.PendingLayout(); pending.Number > 0 && len(d.committed) > 0 && d.committed[0] == s.participant.fence {
 		layout = pending
 	}
-	return epochResult(d.epoch, d.committed, layout)
+	return epochResult(d, layout)
 }
 
 // ResetTerm is for a store whose state starts a new Raft group, as in a recovery. The terms of that group start at one,
@@ -52,6 +53,9 @@ func (s *Store) decide(o *Op) Result {
 			s.flushes.decided = s.stamp
 		}
 		s.decisions.committed[step.Partition] = step.ID
+	}
+	if len(d.Published) > 0 && s.level >= LimitsLevel {
+		s.decisions.published = d.Published
 	}
 	return Result{Code: OK}
 }

@@ -5,8 +5,12 @@ import "github.com/understudy-kv/understudy/ring"
 // This file maps the results of the coordinator's commands to the fields of [Result].
 
 // epochResult returns the result of an [OpenEpoch] that has succeeded.
-func epochResult(epoch uint64, committed []StepID, l ring.Layout) Result {
-	return Result{Code: OK, Version: epoch, Value: appendStepIDs(nil, committed), Next: encodedLayout(l)}
+func epochResult(d *decisions, l ring.Layout) Result {
+	r := Result{Code: OK, Version: d.epoch, Value: appendStepIDs(nil, d.committed), Next: encodedLayout(l)}
+	if len(d.published) > 0 {
+		r.Values = [][]byte{appendPositionWords(nil, d.published)}
+	}
+	return r
 }
 
 // Epoch returns the epoch that an [OpenEpoch] has opened.
@@ -14,6 +18,14 @@ func (r *Result) Epoch() uint64 { return r.Version }
 
 // CommittedSteps decodes the result of an [OpenEpoch]: the last committed step of each partition, up to the last that has one.
 func (r *Result) CommittedSteps() (steps []StepID) { return stepIDsIn(r.Value) }
+
+// Published decodes the result of an [OpenEpoch]: the positions of the messages that earlier coordinators have committed.
+func (r *Result) Published() (positions []MessagePosition) {
+	if len(r.Values) > 0 {
+		positions, _ = positionsIn(r.Values[0])
+	}
+	return positions
+}
 
 // Layout decodes the result of an [OpenEpoch], or of a [Try] without operations. It is zero if no key has ever moved.
 func (r *Result) Layout() ring.Layout {

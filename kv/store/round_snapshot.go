@@ -8,6 +8,12 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
+// The flags in the item about rounds.
+const (
+	allLockedFlag = 1 << iota
+	publishedFlag // positions of messages follow
+)
+
 // roundState returns everything that a store knows about rounds, as the parts of the item of its snapshot section. It
 // returns nil if the store has never taken part in one. The parts stay valid while the store changes.
 func (s *Store) roundState() [][]byte {
@@ -17,9 +23,15 @@ func (s *Store) roundState() [][]byte {
 	}
 	b := appendWords(p.fence.appendTo([]byte{roundSection}), d.term, d.epoch)
 	b = appendStepIDs(binary.AppendUvarint(b, uint64(len(d.committed))), d.committed)
-	b = append(b, 0)
+	var flags byte
 	if s.locks.all {
-		b[len(b)-1] = 1
+		flags |= allLockedFlag
+	}
+	if len(d.published) == 0 {
+		b = append(b, flags)
+	} else {
+		b = append(b, flags|publishedFlag)
+		b = appendPositionWords(binary.AppendUvarint(b, uint64(len(d.published))), d.published)
 	}
 	b = binary.AppendUvarint(b, uint64(len(s.locks.list)/8))
 	return [][]byte{b, s.locks.list, binary.AppendUvarint(nil, uint64(len(p.pending))), p.pending}
@@ -46,7 +58,12 @@ const maxLocks = 1 << 27
 func (l *Loader) takeRound(r *stateReader) {
 	fence, term, epoch := r.bytes(stepIDBytes), r.fixed64(), r.fixed64()
 	committed := r.bytes(int(r.uvarint(ring.Slots)) * stepIDBytes)
-	all := r.uvarint(1) == 1
+	flags := r.uvarint(allLockedFlag | publishedFlag)
+	var positions []byte
+	if flags&publishedFlag != 0 {
+		positions = r.bytes(int(r.uvarint(ring.Slots)) * positionBytes)
+	}
+	published, valid := positionsIn(positions)
 	hashes := r.bytes(int(r.uvarint(maxLocks)) * 8)
 	pending := r.sized(MaxLargeCommandBytes)
 	s := l.store
@@ -56,12 +73,15 @@ func (l *Loader) takeRound(r *stateReader) {
 	case s.level < KeyspaceLevel || l.section == roundSection || (stepIDAt(fence) == StepID{} && epoch == 0):
 		l.fail("it has a misplaced section about rounds")
 		return
+	case flags&publishedFlag != 0 && (s.level < LimitsLevel || len(published) == 0 || !valid):
+		l.fail("its positions of messages are malformed")
+		return
 	case len(pending) > 0 && !isPending(pending, stepIDAt(fence)):
 		l.fail("its pending step is malformed")
 		return
 	}
-	s.participant.fence, s.locks.all = stepIDAt(fence), all
-	s.decisions = decisions{term, epoch, stepIDsIn(committed)}
+	s.participant.fence, s.locks.all = stepIDAt(fence), flags&allLockedFlag != 0
+	s.decisions = decisions{term, epoch, stepIDsIn(committed), published}
 	if len(pending) > 0 {
 		s.participant.pending = bytes.Clone(pending)
 	}

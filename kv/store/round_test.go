@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/kv/redis"
-
 	"github.com/understudy-kv/understudy/kv/collection"
+	"github.com/understudy-kv/understudy/kv/redis"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // roundTime is the time of the entries and steps of these tests, unless they name another.
@@ -247,6 +247,26 @@ func TestPendingStepRunsAtTheLevelOfItsDryRun(t *testing.T) {
 	c.reads(inOrder, "hkeys later")
 }
 
+func TestPartitionZeroKeepsThePositionsOfCommittedRounds(t *testing.T) {
+	c := newParticipant(t)
+	open := func() *Result { return &c.logAt(roundTime, OpenEpochOp(1)).Results[0] }
+	c.logs("ok", Decision{Epoch: open().Epoch(), Published: []MessagePosition{{1, 10}}}.Op())
+	if got := open().Published(); got != nil {
+		t.Errorf("below level %d, the store has kept %v", LimitsLevel, got)
+	}
+
+	c.raise(LimitsLevel)
+	old, epoch, want := open().Epoch(), open().Epoch(), []MessagePosition{{3, 30}, {2, 20}}
+	c.logs("ok", Decision{Epoch: epoch, Published: want}.Op())
+	c.logs("ok", Decision{Epoch: epoch}.Op())
+	c.logs("mismatch", Decision{Epoch: old, Published: want[:1]}.Op())
+	c.logs("failed", Decision{Epoch: epoch, Published: []MessagePosition{{ring.Slots, 40}}}.Op())
+	c.store = loaded(t, c.store, all(c.store.Snapshot(), 7))
+	if got := open().Published(); !slices.Equal(got, want) {
+		t.Errorf("a new coordinator gets %v, want %v", got, want)
+	}
+}
+
 func TestDecide(t *testing.T) {
 	c := newParticipant(t)
 	open := func(term uint64) *Result { return &c.logAt(roundTime, OpenEpochOp(term)).Results[0] }
@@ -255,7 +275,7 @@ func TestDecide(t *testing.T) {
 		return Answer{Session: Session{ID: 2, Born: 1, Serial: serial}, Reply: reply.AppendTo(nil)}
 	}
 	decide := func(epoch, round uint64, answers ...Answer) Op {
-		return Decision{epoch, []CommittedStep{{0, stepID(round, 1)}}, answers}.Op()
+		return Decision{Epoch: epoch, Steps: []CommittedStep{{0, stepID(round, 1)}}, Answers: answers}.Op()
 	}
 	c.logs("mismatch", decide(0, 1))
 	old, epoch := open(1).Epoch(), open(2).Epoch()

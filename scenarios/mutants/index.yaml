@@ -3146,6 +3146,14 @@
   bug: shard messages swap if their rounds share only a partition that the subscriber does not follow
   package: kv/internal/coordinator
   checks: [TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition]
+- id: PS39
+  bug: a new coordinator does not know where its predecessor's rounds have published
+  package: kv/internal/coordinator
+  checks: [TestShardMessagesKeepTheirOrderWhenTheCoordinatorFails]
+- id: PS40
+  bug: a decision stores the positions of earlier rounds, but not its own
+  package: kv/internal/coordinator
+  checks: [TestShardMessagesKeepTheirOrderWhenTheCoordinatorFails]
 - id: PS25
   bug: a round keeps its guess of a number of subscribers
   scenarios: [calm-features]

@@ -14,7 +14,7 @@ import (
 // serverPackages are the packages whose thresholds a simulation must reach.
 var serverPackages = []string{
 	"kv/store", "kv/router", "kv/node", "kv/pubsub", "kv/server/resp", "kv/server/resp/internal/parser", "kv/internal/data/table",
-	"kv/internal/coordinator", "kv/internal/feed", "kv/internal/space",
+	"kv/internal/coordinator", "kv/internal/feed", "kv/internal/published", "kv/internal/space",
 	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/snapshot", "raft/internal/waitlist",
 }
 
@@ -30,10 +30,10 @@ var unscaled = map[string]string{
 		resp.maxSubscriptions resp.maxEventSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
 		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode coordinator.maxUserUploads store.MaxAllowance`,
 	"a smaller value would weaken a documented guarantee": `
-		store.MaxCensusBytes store.MaxTimeLead store.maxGrownPageBytes pubsub.MaxCensusBytes router.maxPublished waitlist.maxUnusedSweeps`,
+		store.MaxCensusBytes store.MaxTimeLead store.maxGrownPageBytes pubsub.MaxCensusBytes published.maxPartitions waitlist.maxUnusedSweeps`,
 	"it is part of a format or of the protocol": `
 		table.readBytes store.receiptBytes store.MaxAudienceBytes store.WholeSteps store.onDisk store.overAllowance
-		store.databaseSection store.maxSerial store.minHashBits store.stateSumBytes store.stepIDBytes
+		store.databaseSection store.maxSerial store.minHashBits store.stateSumBytes store.stepIDBytes store.positionBytes
 		message.maxListed message.maxNameBytes raft.maxMembers raft.maxMessageEntries parser.MaxCommandName
 		parser.MaxHeaderBytes
 		snapshot.maxPieces space.noCredit store.maxLoggedScanKeyBytes`,

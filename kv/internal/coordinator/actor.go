@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/published"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -52,8 +53,9 @@ type Actor struct {
 	openAfter  time.Duration
 	// masterEpoch is the highest master epoch of any call or step. Steps pass it on, so it also follows moved keys.
 	masterEpoch uint64
-	// lastPublished holds the position of the newest message that a recent round has published in each partition.
-	lastPublished []store.MessagePosition
+	// published holds the positions of the messages of committed rounds, which the messages of later rounds follow. The marks in
+	// the shared partitions are not enough, because a subscriber of shard channels does not follow the partitions of the rounds' keys.
+	published published.List
 
 	task        *task  // opens an epoch or runs a round; or nil
 	round       *round // or nil
@@ -225,6 +227,7 @@ func (a *Actor) openEpoch() {
 	a.epoch, a.rounds = open.Results[0].Epoch(), 0
 	a.layout = open.Results[0].Layout()
 	a.layout.Count = cmp.Or(a.layout.Count, a.initial)
+	a.published.Note(open.Results[0].Published(), a.ctx.Now())
 	committed := open.Results[0].CommittedSteps()
 	for len(a.partitions) < max(len(committed), a.layout.Span()) {
 		a.partitions = append(a.partitions, new(partition))

@@ -12,12 +12,12 @@ import (
 type heldAnswers struct {
 	calls    []*call
 	stamp    raft.Stamp
-	messages []published
+	messages []publication
 	releases int
 }
 
-// published is a message of a call.
-type published struct {
+// A publication is a message of a call.
+type publication struct {
 	call      *call
 	op        int // the index in the call's command of the PUBLISH, or of the script that has called it
 	partition int

@@ -16,7 +16,7 @@ type attempt struct {
 	tries      int
 	replyBytes int
 	current    *call
-	messages   []published             // in order
+	messages   []publication           // in order
 	positions  []store.MessagePosition // where the messages will be, once all results are true
 	shares     shares
 

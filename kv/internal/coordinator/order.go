@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"slices"
-	"time"
 
 	"github.com/understudy-kv/understudy/kv/store"
 )
@@ -42,7 +41,7 @@ func (r *round) addOrder(timeBefore int64) {
 }
 
 func (r *round) orderMessages(steps []*step) {
-	order := store.MessageOrder{Round: store.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, After: slices.Clone(r.lastPublished)}
+	order := store.MessageOrder{Round: store.StepID{Epoch: r.id.Epoch, Round: r.id.Round}, After: r.published.Recent(r.began)}
 	ranks := map[int][]uint64{}
 	for i, m := range r.messages {
 		ranks[m.partition] = append(ranks[m.partition], uint64(i))
@@ -78,17 +77,15 @@ func (r *round) notePublished() {
 	}
 }
 
-// positionLifetime is as long as feeds keep a message. A subscriber that lacks an older message is closed anyway.
-const positionLifetime = time.Minute
-
-// rememberPositions makes the messages of later rounds follow the messages of this committed round. The marks in the shared
-// partitions are not enough, because a subscriber of shard channels does not follow the partitions of the rounds' keys.
-func (r *round) rememberPositions() {
-	if len(r.positions) == 0 {
-		return
+// positionsToKeep returns the [store.Decision.Published] of the round: the coordinator's list as it will be once the round
+// has committed.
+func (r *round) positionsToKeep() []store.MessagePosition {
+	if len(r.positions) == 0 || r.router.Map().Level < store.LimitsLevel {
+		return nil
 	}
-	isOld := func(at store.MessagePosition) bool { return at.Stamp+uint64(positionLifetime) < r.positions[0].Stamp }
-	r.lastPublished = store.MergePositions(append(slices.DeleteFunc(r.lastPublished, isOld), r.positions...))
+	list := r.published.Clone()
+	list.Note(r.positions, r.ctx.Now())
+	return list.Recent(r.ctx.Now())
 }
 
 // addToEach adds one operation to each step, unless one of the steps is at the limits of a command. It reports whether

@@ -20,10 +20,13 @@ type messageLog struct {
 
 func (l *messageLog) Message(m pubsub.Message) { l.payloads = append(l.payloads, string(m.Payload)) }
 
+// expectShardOrder publishes from two transactions of different clients, and calls between after the first has been decided.
 // The subscriber follows the partitions of the two channels, but not the partition of the key that orders the transactions.
-func TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition(t *testing.T) {
+// The first message reaches its node only after a lag.
+func (w *world) expectShardOrder(lag time.Duration, between func()) {
+	w.t.Helper()
 	const subscriberNode = 2
-	w, subscriber := newWorld(t), &messageLog{}
+	subscriber := &messageLog{}
 	otherClient := actors.Ref{Node: actors.ClientBit | 2, Name: client.Name}
 	w.AddNode(otherClient.Node, func(spawn func(string, actors.Actor) actors.Ref) {
 		spawn(otherClient.Name, router.NewActor(router.ActorConfig{Contacts: []actors.NodeID{1}, Once: true}))
@@ -31,8 +34,6 @@ func TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition(t *testing.T) {
 	hub := pubsub.NewHub(func(m actors.Message) { w.Send(actors.Ref{Node: subscriberNode, Name: pubsub.Name}, m) }, nil)
 	hub.Open(subscriber).Subscribe(pubsub.Shard, []string{"a", "c"}, func(error) {})
 	w.Run(time.Second)
-	lag := network.Delay{Floor: 300 * time.Millisecond}
-	w.net.Add("lag", network.Only{From: []actors.NodeID{4, 5, 6}, To: []actors.NodeID{subscriberNode}, Rule: lag})
 
 	publish := func(from actors.Ref, text string) {
 		transaction := &router.Call{Ops: []store.Op{{Kind: store.Begin}, w.parse("SET b 1").Ops[0], w.parse(text).Ops[0]}}
@@ -43,9 +44,23 @@ func TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition(t *testing.T) {
 	w.onCommand(func(c store.Command) { decided = decided || isDecide(c) })
 	publish(client, "SPUBLISH a first")
 	w.RunUntil(func() bool { return decided }, time.Second)
+	w.net.Add("lag", network.Only{From: []actors.NodeID{4, 5, 6}, To: []actors.NodeID{1, 2, 3}, Rule: network.Delay{Floor: lag}})
+	between()
 	publish(otherClient, "SPUBLISH c second")
-	w.Run(2 * time.Second)
+	w.Run(2*lag + 2*time.Second)
 	if want := []string{"first", "second"}; !slices.Equal(subscriber.payloads, want) {
-		t.Errorf("the subscriber received %q, want %q", subscriber.payloads, want)
+		w.t.Errorf("the subscriber received %q, want %q", subscriber.payloads, want)
 	}
+}
+
+func TestShardMessagesKeepTheOrderOfAKeyInAnotherPartition(t *testing.T) {
+	newWorld(t).expectShardOrder(300*time.Millisecond, func() {})
+}
+
+func TestShardMessagesKeepTheirOrderWhenTheCoordinatorFails(t *testing.T) {
+	w := newWorld(t)
+	w.expectShardOrder(3*time.Second, func() {
+		w.Run(10 * time.Millisecond)
+		w.Crash(1)
+	})
 }

@@ -221,7 +221,7 @@ func (r *round) decide() {
 	switch result := &q.Results[0]; result.Code {
 	case store.OK:
 		r.noteCommitted(d)
-		r.rememberPositions()
+		r.published.Note(r.positions, r.ctx.Now())
 		r.chargeCalls()
 		r.expectCallers()
 		r.counts.Rounds, r.counts.Calls = r.counts.Rounds+1, r.counts.Calls+uint64(len(r.calls))
@@ -255,7 +255,7 @@ func (a *Actor) noteCommitted(d store.Decision) {
 
 // decision returns the decision of the attempt, and the call of each of its answers.
 func (r *round) decision() (d store.Decision, remembered []*call) {
-	d.Epoch = r.epoch
+	d.Epoch, d.Published = r.epoch, r.positionsToKeep()
 	for _, s := range r.used {
 		if !r.void && s.count > 1 {
 			d.Steps = append(d.Steps, store.CommittedStep{Partition: s.partition, ID: s.id})

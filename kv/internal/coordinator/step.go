@@ -96,7 +96,7 @@ func (p participants) Run(partition int, o *store.Op, need store.Need) store.Res
 	r.emitted = append(r.emitted, s)
 	known := s.add(o)
 	if (known == nil || known.Code == store.OK) && o.Publishes() {
-		r.messages = append(r.messages, published{r.current, r.program.Position(), partition})
+		r.messages = append(r.messages, publication{r.current, r.program.Position(), partition})
 	}
 	if known != nil {
 		r.noteResult(known)
