@@ -73,11 +73,10 @@ check: fmt build ## the rest of CI: linters, the longest tests, the race detecto
 
 # Many tests wait for timers. The stages without deadlines use that idle time, at a low priority, and
 # print their output when they end. Emptying MAKEFLAGS keeps the stages of each group in sequence.
-# There is no stage for sim, because TestCampaignDeterminism checks seed 1 of every scenario.
+# There is no stage for sim, because TestCampaignDeterminism checks seed 1 of every scenario. The front end runs the same seeds.
 foreground:
 	@MAKEFLAGS= $(MAKE) --no-print-directory -o build long frontend commands race CONCURRENT='$(SERVING)' RACE_SKIP='$(SEQUENTIAL)' \
-		SEEDS=1 FLAGS='-repeat 0.5' \
-		SCENARIOS='leader-crash calm-features fallen-coordinators full-memory lost-nodes full-disks lasting-faults frozen-masters'
+		SEED=1 SEEDS=1
 
 background:
 	@output=$$(MAKEFLAGS= nice -n 15 $(MAKE) --no-print-directory -o build fastmutants schemas vet static tracing interop 2>&1); \
