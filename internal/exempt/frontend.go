@@ -1,4 +1,408 @@
 package exempt
 
-// The exemptions of the Redis clients in cmd/internal/blackbox.
-var _ = frontEnd
+// This file has the exemptions of the Redis clients in cmd/internal/blackbox.
+
+const availability = "applications-served connections-kept master-kept"
+
+// Workloads and commands that a run omits.
+var (
+	OldLevelSkip = frontEnd(Row{
+		Name: "old-level-omits", Checks: Vacuous,
+		Reason: "A cluster that may be below the newest feature level gets no workload or command that needs that level.",
+	})
+	StaticSkip = frontEnd(Row{
+		Name: "static-cluster-omits", Checks: Vacuous,
+		Reason: "A cluster without a directory group has no users and records no master, so the workloads for those do not run.",
+	})
+	FilledSkip = frontEnd(Row{
+		Name: "initial-data-omits", Checks: "keyspace-linearizable",
+		Reason: "The workloads that count all keys do not run in a cluster with initial data.",
+	})
+	ScarcitySkip = frontEnd(Row{
+		Name: "scarce-resources-omit", Checks: Vacuous,
+		Reason: "Workloads that need ample memory, disk space or bandwidth do not run if the plan limits it. They would measure the " +
+			"limit instead of their feature.",
+	})
+	FaultsSkip = frontEnd(Row{
+		Name: "faults-omit-laggards", Checks: "laggards-harm-nobody paused-clients-kept",
+		Reason: "Clients pause for minutes only in runs without faults and without limits on space, because those may close a " +
+			"connection or delay a job.",
+	})
+	ModeSkip = frontEnd(Row{
+		Name: "mode-omits", Checks: Vacuous,
+		Reason: "With `--pipeline-order key`, in strict cluster mode and during planned work, only the workloads that suit that mode " +
+			"run.",
+	})
+	LeftToSimulator = frontEnd(Row{
+		Name: "left-to-simulator", Checks: "drills vacuous",
+		Reason: "A run with Redis clients omits its plan's drill, duplicated packets, real files, upgrades from a static cluster, " +
+			"faults of simulated clients and absences after healing. `sim run` covers those.",
+	})
+	DistantLogs = frontEnd(Row{
+		Name: "full-logs-at-a-distance", Checks: Vacuous,
+		Reason: "A plan with a distant node keeps the production memory for logs, because a small log lets a distant leader complete " +
+			"only 2 KB per round trip.",
+	})
+	SmallData = frontEnd(Row{
+		Name: "small-data", Checks: Vacuous,
+		Reason: "Under a limit on memory, volumes or unread replies, workloads omit their long values and large collections, which " +
+			"would exhaust it for the whole run.",
+	})
+	PartialRefusals = frontEnd(Row{
+		Name:   "scripts-in-full-stores",
+		Checks: "refusals-have-no-effect full-store-serves messages-genuine twins-reply-alike script-time-rises",
+		Reason: "A full store may refuse a script as a whole, or only some of its commands. Under a memory or volume limit, " +
+			"workloads omit the scripts for which they could not tell which happened.",
+		Manual: "scripts.md#errors-and-limits",
+	})
+	ShortStrings = frontEnd(Row{
+		Name: "short-strings-on-slow-links", Checks: "strings-read-whole",
+		Reason: "A long string is read in one part per round trip. On a slow link, strings have only as many parts as a client waits " +
+			"for.",
+	})
+	ManyUnknownWrites = frontEnd(Row{
+		Name: "many-unknown-writes", Checks: "keyspace-linearizable libraries-linearizable",
+		Reason: "The clients stop writing after six unknown outcomes, because each can double the search for an order. A search that " +
+			"still gives up makes its workload vacuous.",
+	})
+	MixedOutcomes = frontEnd(Row{
+		Name: "mixed-outcomes", Checks: "events-exact events-complete twins-hold-alike",
+		Reason: "Keys are not checked further once a client cannot tell which commands of a pipeline have changed them.",
+	})
+	UnrepeatableCommands = frontEnd(Row{
+		Name: "unrepeatable-commands", Checks: "twins-reply-alike",
+		Reason: "Twins omit the commands whose effect depends on the moment at which they run, or that could create a key outside " +
+			"their family.",
+	})
+)
+
+// Errors and replies.
+var (
+	UnreadReplies = frontEnd(Row{
+		Name: "unread-replies", Checks: "errors-documented",
+		Reason: "With a reduced limit for unread replies, the error for that limit counts as a lost connection.",
+		Manual: "limits.md#closed-connections",
+	})
+	PipelineInParts = frontEnd(Row{
+		Name: "pipeline-in-parts", Checks: "errors-documented",
+		Reason: "The first command of a pipeline may return `CLUSTERDOWN` or `LOADING` although a later write succeeds, if the " +
+			"pipeline arrived in several packets.",
+		Manual: "redis.md#errors",
+	})
+	OverloadedPipeline = frontEnd(Row{
+		Name: "overloaded-pipeline", Checks: "service-resumes",
+		Reason: "After `OVERLOADED`, a client repeats the commands of its pipeline one by one.",
+		Manual: "guarantees.md#what-errors-mean",
+	})
+	CaughtRefusal = frontEnd(Row{
+		Name: "caught-refusal", Checks: "errors-documented",
+		Reason: "A script in a transaction that took effect may return a refusal that it has caught.",
+		Manual: "scripts.md#errors-and-limits",
+	})
+	RefusalInDialogue = frontEnd(Row{
+		Name: "refusal-in-dialogue", Checks: "replies-as-documented",
+		Reason: "After a refusal, the remaining replies of that connection are not compared, because the refusal may have aborted a " +
+			"transaction.",
+	})
+	DroppedScripts = frontEnd(Row{
+		Name: "dropped-scripts", Checks: "replies-as-documented",
+		Reason: "A loaded script may be missing under a volume limit, or after a `SCRIPT FLUSH` with an unknown outcome.",
+		Manual: "scripts.md#the-script-cache",
+	})
+	CutScriptError = frontEnd(Row{
+		Name: "cut-script-error", Checks: "twins-reply-alike",
+		Reason: "An error that passes through a script is compared only up to the 16 KiB at which Lua cuts it.",
+		Manual: "scripts.md#errors-and-limits",
+	})
+	Estimates = frontEnd(Row{
+		Name: "estimates", Checks: "twins-reply-alike",
+		Reason: "The numbers of `MEMORY USAGE`, `OBJECT IDLETIME` and `OBJECT FREQ` are estimates, and are not compared.",
+		Manual: "redis.md#differences-from-redis",
+	})
+	RepeatedLibraryChange = frontEnd(Row{
+		Name: "repeated-library-change", Checks: "libraries-linearizable",
+		Reason: "Loading the same text again, or deleting an absent library, may succeed or fail. Neither changes a library.",
+		Manual: "scripts.md#functions",
+	})
+	CommittedUserChange = frontEnd(Row{
+		Name: "committed-user-change", Checks: "errors-documented",
+		Reason: "A change of users may return the error that it is committed. It then counts as having taken effect.",
+		Manual: "users.md#when-changes-take-effect",
+	})
+	LostUsers = frontEnd(Row{
+		Name: "lost-users", Checks: "permissions-granted",
+		Reason: "A login may fail after a disk was damaged or the members have changed, because a node without its copy of the users " +
+			"starts without any.",
+		Manual: "users.md#when-changes-take-effect",
+	})
+	ForgottenRemovals = frontEnd(Row{
+		Name: "forgotten-removals", Checks: "watch-needs-change",
+		Reason: "`WATCH` of a missing key may fail needlessly if partitions remember few removals: with small thresholds, limited " +
+			"space or an old feature level.",
+		Manual: "redis.md#transactions",
+	})
+	UnwatchedGroups = frontEnd(Row{
+		Name: "unwatched-groups", Checks: "watch-sees-writes",
+		Reason: "As in Redis, `WATCH` protects the entries of a stream, but not its consumer groups.",
+	})
+	SplitQueue = frontEnd(Row{
+		Name: "split-queue", Checks: "drains-complete",
+		Reason: "A script may run out of steps while a move has left its keys in two partitions, because it then earns none.",
+		Manual: "scripts.md#removing-much-data",
+	})
+	LargeNodes = frontEnd(Row{
+		Name: "large-nodes", Checks: "memory-limit-holds",
+		Reason: "A partition may hold twice the memory limit if all its replicas can be on nodes with that limit.",
+	})
+)
+
+// Expiry, messages and caches.
+var (
+	WrongClocks = frontEnd(Row{
+		Name:   "wrong-clocks",
+		Checks: "expiry-is-punctual waits-end jobs-are-kept script-time-rises invalidations-prompt events-complete " + availability,
+		Reason: "Deadlines and pauses are not checked once a clock may be wrong. That lasts until the end of the run, because the " +
+			"cluster's time never goes back. A key without a TTL must still stay.",
+		Manual: "guarantees.md#expiry",
+	})
+	UnremovedKeys = frontEnd(Row{
+		Name: "unremoved-keys", Checks: "purges-exact",
+		Reason: "As in Redis, `DBSIZE` may count expired keys that await removal, if the cluster may have a single partition.",
+	})
+	FlushedBeforeExpiry = frontEnd(Row{
+		Name: "flushed-before-expiry", Checks: "invalidations-prompt",
+		Reason: "No invalidation is expected for the expiry of a key that may have been flushed first.",
+	})
+	BroadcastExpiry = frontEnd(Row{
+		Name: "broadcast-expiry", Checks: "caches-invalidated",
+		Reason: "A cache in `BCAST` mode need not hear of an expiry, because another client may have removed the TTL. Its entries " +
+			"must still be current.",
+	})
+	LostRedirectTarget = frontEnd(Row{
+		Name: "lost-redirect-target", Checks: "errors-documented replies-as-documented",
+		Reason: "Tracking may reject or report a redirect whose target the node has disconnected.",
+		Manual: "pubsub.md#when-subscribers-are-disconnected",
+	})
+	NearFaults = frontEnd(Row{
+		Name: "near-faults",
+		Checks: "subscribers-connected subscribers-counted messages-complete invalidations-prompt replica-reads-recent " +
+			"permissions-enforced permissions-granted",
+		Reason: "What the manual guarantees only without faults is not required from the start of a fault until ten seconds after " +
+			"its end. Nor is it required on real processes, or on a network that loses or delays messages.",
+		Manual: "pubsub.md#order",
+	})
+	MovedChannel = frontEnd(Row{
+		Name: "moved-channel", Checks: "subscribers-connected",
+		Reason: "A subscriber may be disconnected within 100 ms of the move of one of its shard channels.",
+		Manual: "pubsub.md#when-subscribers-are-disconnected",
+	})
+	SlowStart = frontEnd(Row{
+		Name: "slow-start", Checks: "subscribers-connected queues-deliver-once",
+		Reason: "If journals open slowly, a subscription may time out before the first message is committed, and an abandoned pop " +
+			"may run late.",
+		Manual: "pubsub.md#when-subscribers-are-disconnected",
+	})
+)
+
+// Blocked, slow and paused clients.
+var (
+	DrainedPop = frontEnd(Row{
+		Name: "drained-pop", Checks: "waits-end",
+		Reason: "A pop behind other commands of its pipeline may time out early while its node is stopping.",
+		Manual: "limits.md#draining-clients",
+	})
+	CrowdedWaiters = frontEnd(Row{
+		Name: "crowded-waiters", Checks: "waiters-served-in-order",
+		Reason: "A client that waits on very many keys may be overtaken, and so may the other clients of its queues.",
+		Manual: "redis.md#blocking",
+	})
+	MovedWaiter = frontEnd(Row{
+		Name: "moved-waiter", Checks: "waiters-served-in-order",
+		Reason: "A client may be overtaken if one of its keys moves while it waits, or if its node may not yet know of such a move.",
+		Manual: "redis.md#blocking",
+	})
+	SkippedWaiter = frontEnd(Row{
+		Name: "skipped-waiter", Checks: "waiters-served-in-order",
+		Reason: "A client may be overtaken if its node has seemed to refuse connections, or after 400 ms of a wait that is near a " +
+			"fault.",
+		Manual: "redis.md#blocking",
+	})
+	DeletedStream = frontEnd(Row{
+		Name: "deleted-stream", Checks: "waits-end",
+		Reason: "The consumer of a deleted stream may get the error for a deleted group, because its node's read of the key's type " +
+			"can fail.",
+	})
+	JobNearFault = frontEnd(Row{
+		Name: "job-near-fault", Checks: "jobs-repeat-only-near-faults",
+		Reason: "A received job may return to its queue if its pop began within five seconds after a fault, or ended within a second " +
+			"before one.",
+		Manual: "queues.md#what-no-server-can-prevent",
+	})
+	JobLostAgain = frontEnd(Row{
+		Name: "job-lost-again", Checks: "jobs-are-kept",
+		Reason: "A job may be absent for more than 15 seconds if another fault or unanswered pop may have taken it again. It must " +
+			"still return.",
+		Manual: "queues.md#what-no-server-can-prevent",
+	})
+	MemoryHogs = frontEnd(Row{
+		Name: "memory-hogs", Checks: "laggards-harm-nobody paused-clients-kept",
+		Reason: "While two stalled clients exhaust a reduced memory for commands, a paused client may be closed, and a fast client " +
+			"may wait until they are closed.",
+		Manual: "limits.md#slow-clients",
+	})
+)
+
+// Backups and descriptions of the cluster.
+var (
+	SlowSnapshots = frontEnd(Row{
+		Name: "slow-snapshots", Checks: "backups-succeed slots-converge purges-exact",
+		Reason: "If snapshots travel in small pieces or at a low rate, a backup and a replica's catch-up get the time that their " +
+			"data needs, and purges use fewer keys.",
+		Manual: "backup-reference.md#resources-and-failures",
+	})
+	SharedSnapshotRate = frontEnd(Row{
+		Name: "shared-snapshot-rate", Checks: "backups-succeed",
+		Reason: "At a low snapshot rate, a backup gets that time once more if it overlaps another backup, and once more if a fault " +
+			"may have made a replica need a snapshot.",
+		Manual: "backup-reference.md#resources-and-failures",
+	})
+	FailingSpoolFiles = frontEnd(Row{
+		Name: "failing-spool-files", Checks: "backups-succeed",
+		Reason: "A backup that begins while faults may keep a real node from writing files can fail with the error of its temporary " +
+			"file.",
+		Manual: "backup-reference.md#resources-and-failures",
+	})
+	NoMemoryForBackup = frontEnd(Row{
+		Name: "no-memory-for-backup", Checks: "backups-succeed",
+		Reason: "A healed cluster may refuse a backup for which its node has no memory.",
+		Manual: "backup-reference.md#with-redis-cli",
+	})
+	DownReplicas = frontEnd(Row{
+		Name: "down-replicas", Checks: "slots-converge",
+		Reason: "`WAIT` may count one replica less than a master lists for each node that is down, because it reports the lowest " +
+			"count of all partitions.",
+		Manual: "redis.md#differences-from-redis",
+	})
+	FullDiskAtWait = frontEnd(Row{
+		Name: "full-disk-at-wait", Checks: "slots-converge",
+		Reason: "`WAIT` may miss replicas under a volume limit, if no workload empties the cluster at the end of the run.",
+		Manual: "operations.md#full-disk",
+	})
+	StaticReplicaLists = frontEnd(Row{
+		Name: "static-replica-lists", Checks: "slots-converge",
+		Reason: "Nodes without a directory group need not list the same replicas, because they do not learn of new ones.",
+	})
+	StoppedNode = frontEnd(Row{
+		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
+		Reason: "A node that has left the cluster or lost its disk need not serve. The other final checks leave a node that does not " +
+			"answer to `every-port-serves`.",
+	})
+	TooFar = frontEnd(Row{
+		Name: "too-far", Checks: "every-port-serves",
+		Reason: "One end of a link whose round trip stays above 400 ms may turn clients away, if the other end serves.",
+		Manual: "limits.md#nodes-out-of-service",
+	})
+)
+
+// Availability.
+var (
+	UnhealthyPlan = frontEnd(Row{
+		Name: "unhealthy-plan", Checks: availability,
+		Reason: "Availability is not checked if no node is ever healthy: with more than 1% packet loss, slow links, disks or " +
+			"machines, or tiny limits.",
+		Manual: "guarantees.md#availability",
+	})
+	UnformedCluster = frontEnd(Row{
+		Name: "unformed-cluster", Checks: availability,
+		Reason: "The guarantee begins when a new cluster is ready. Its first six seconds are not checked, and neither is a run in " +
+			"which a fault interrupts its growth from one node.",
+		Manual: "guarantees.md#availability",
+	})
+	OneWayStatic = frontEnd(Row{
+		Name: "one-way-fault-in-static-cluster", Checks: availability,
+		Reason: "The nodes of a static cluster do not report whom they hear, so its availability is not checked if a link fails in " +
+			"one direction.",
+	})
+	StaticMaster = frontEnd(Row{
+		Name: "static-master", Checks: "master-kept",
+		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",
+	})
+	WideFault = frontEnd(Row{
+		Name: "wide-fault", Checks: availability,
+		Reason: "Availability is not checked while a fault cuts off one server after another, or hits a client.",
+	})
+	DamagedDisk = frontEnd(Row{
+		Name: "damaged-disk", Checks: availability,
+		Reason: "A node with a damaged journal or snapshot counts as unhealthy for the rest of the run, because clients cannot see " +
+			"when it is repaired. The other nodes must serve.",
+		Manual: "guarantees.md#tolerated-failures",
+	})
+	ChangedMembers = frontEnd(Row{
+		Name: "changed-members", Checks: availability,
+		Reason: "Availability is not checked after a change of members, replicas, roles or releases, because clients cannot see " +
+			"which nodes then form a majority.",
+	})
+	ShortTimeout = frontEnd(Row{
+		Name: "short-timeout", Checks: "applications-served",
+		Reason: "If the run shortens the nodes' timeout to a second or less, requests may get error replies, and a slow node may " +
+			"serve nobody.",
+	})
+	FullMemory = frontEnd(Row{
+		Name: "full-memory-ballast", Checks: "applications-served",
+		Reason: "Requests may fail until six seconds after the data that filled the memory was deleted.",
+		Manual: "operations.md#memory-limit",
+	})
+	FullDiskPause = frontEnd(Row{
+		Name: "full-disk-pause", Checks: "applications-served",
+		Reason: "Requests may fail for 30 seconds after another program has filled a node's disk.",
+		Manual: "operations.md#full-disk",
+	})
+	BusyRun = frontEnd(Row{
+		Name: "busy-run", Checks: "applications-served closed-clients-ignored planned-pauses-short",
+		Reason: "Only the ten seconds apply if commands can take seconds without a fault: on a simulated network that loses messages " +
+			"and never retransmits, on saturated real processes, and in planned work with the smallest log memory.",
+	})
+	ShortCuts = frontEnd(Row{
+		Name: "short-cuts", Checks: "applications-served flapping-nodes-left",
+		Reason: "Cuts below 1.5 seconds act like packet loss. While they recur, they excuse timeouts and pauses of up to ten " +
+			"seconds, and their node may keep its clients.",
+		Manual: "guarantees.md#availability",
+	})
+	DistantWithoutLanes = frontEnd(Row{
+		Name: "distant-without-lanes", Checks: "applications-served",
+		Reason: "On a simulated network that reorders messages, a distant node excuses timeouts and pauses of up to ten seconds, " +
+			"because leaders send long entries several times.",
+	})
+	OrderedFailover = frontEnd(Row{
+		Name: "ordered-failover", Checks: availability,
+		Reason: "`SENTINEL FAILOVER` excuses one change of each Sentinel's answer, and the former master's closing of standalone " +
+			"connections until 2.5 seconds after the reply. While a node is slow, its duration is added to the allowed pause.",
+		Manual: "sentinel.md#move-the-master",
+	})
+	FailoverNearFault = frontEnd(Row{
+		Name: "failover-near-fault", Checks: "failovers-obeyed",
+		Reason: "The former master may return after `SENTINEL FAILOVER` while a node is slow, or within ten seconds of the start or " +
+			"end of a fault.",
+		Manual: "sentinel.md#move-the-master",
+	})
+	SlowMaster = frontEnd(Row{
+		Name: "slow-master", Checks: availability,
+		Reason: "A master with a slow disk, or with three stalls in two minutes, may hand over and close each standalone connection " +
+			"once.",
+		Manual: "leaders.md#slow-disks",
+	})
+	TwoElections = frontEnd(Row{
+		Name: "two-elections", Checks: "connections-kept",
+		Reason: "A subscriber may be disconnected after two faults within ten seconds, because their elections add up.",
+		Manual: "pubsub.md#when-subscribers-are-disconnected",
+	})
+	ClosedInSilence = frontEnd(Row{
+		Name: "closed-in-silence", Checks: "connections-kept",
+		Reason: "A blocked client may learn late that a silent host has closed its connection. TCP's backoff can take as long as the " +
+			"fault has lasted.",
+	})
+	LargePlanned = frontEnd(Row{
+		Name: "large-command-in-planned-work", Checks: "planned-pauses-short",
+		Reason: "A large command may take two seconds, because it also waits for memory behind other large commands.",
+	})
+)

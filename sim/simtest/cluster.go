@@ -182,6 +182,12 @@ func (c *Cluster) LargeBytes() int { return c.live.ClientConfig().LargeBytes() }
 // scenario or [Config.Scaled] reduces it.
 func (c *Cluster) UnreadBytes() int { return c.live.ClientConfig().LimitBytes }
 
+// Exemptions returns the names of the exemptions that the simulator's own checks have needed so far. docs/checks.md lists them.
+func (c *Cluster) Exemptions() (names []string) {
+	c.driver.call(0, func() { names = c.live.Report().Exemptions })
+	return names
+}
+
 // Leader returns a target for [Cluster.Strike]: the node that leads the key's partition at the
 // moment the fault is injected.
 func (c *Cluster) Leader(key string) plan.Target { return c.live.Leader([]byte(key)) }

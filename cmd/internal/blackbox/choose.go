@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/jobs"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/switches"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -23,6 +24,9 @@ type workloadKind struct {
 	possible func(driver.Conditions) bool
 	// needs describes the required conditions, for error messages.
 	needs string
+	// omitted is the exemption for a run in which the workload is not possible, unless the feature level is the cause. It is nil if
+	// such a run has nothing for the workload to test.
+	omitted *exempt.Row
 	// allowsKeyOrder is set if the workload does not rely on the order of pipelined commands across keys.
 	allowsKeyOrder bool
 	// alone is set if the workload disturbs all others, for example by flushing their keys.
@@ -46,12 +50,13 @@ func Workloads() (names []string) {
 
 // Choose draws the workloads for a plan. It returns all workloads whose features the plan tests, and about half of the
 // others. Running several together shares the cost of the cluster, and different subsets load it in different ways.
-func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
+func Choose(p plan.Plan, conditions driver.Conditions, tally *exempt.Tally) (names []string) {
 	const aloneOdds = 12
-	if conditions.Planned && maySwitch(conditions) { // other workloads pause clients and close their connections
+	noteOmissions(p, tally)
+	if tally.Excuses(exempt.ModeSkip, conditions.Planned && maySwitch(conditions)) { // other workloads pause clients and close their connections
 		return []string{jobs.Name, switches.Name}
 	}
-	if conditions.StrictCluster { // the other workloads send any key to any Redis port
+	if tally.Excuses(exempt.ModeSkip, conditions.StrictCluster) { // the other workloads send any key to any Redis port
 		return []string{"slots"}
 	}
 	others := 7
@@ -66,7 +71,10 @@ func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 	for _, i := range r.Perm(len(workloads)) {
 		switch kind := workloads[i]; {
 		case kind.possible != nil && !kind.possible(conditions):
-		case conditions.KeyOrder && !kind.allowsKeyOrder:
+			if !tally.Excuses(exempt.OldLevelSkip, conditions.OldLevel) && kind.omitted != nil {
+				tally.Note(kind.omitted)
+			}
+		case tally.Excuses(exempt.ModeSkip, conditions.KeyOrder && !kind.allowsKeyOrder):
 		case kind.needsAllMemory(conditions):
 		case kind.alone:
 			isDrawn := r.IntN(aloneOdds) == 0 && !p.Lasting.Enabled() // lasting faults need the applications
@@ -82,6 +90,18 @@ func Choose(p plan.Plan, conditions driver.Conditions) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// noteOmissions records the parts of a plan that package simtest leaves out.
+func noteOmissions(p plan.Plan, tally *exempt.Tally) {
+	isOmitted := func(s plan.Strike) bool { return s.Target.Client != 0 || s.Kind == plan.Upgrade }
+	outlastsHealing := len(p.Absent) > 0 && !p.Lasting.Enabled()
+	if p.Drill != "" || p.Network.Duplicate > 0 || p.Disk.Files != plan.ModelFiles || outlastsHealing || slices.ContainsFunc(p.Strikes, isOmitted) {
+		tally.Note(exempt.LeftToSimulator)
+	}
+	if slices.ContainsFunc(p.Absent, func(a plan.Absence) bool { return a.Kind == plan.Distant }) {
+		tally.Note(exempt.DistantLogs)
+	}
 }
 
 // CheckChoice returns an error if the named workloads would report violations in a correct cluster, or could not work.
@@ -109,7 +129,6 @@ func SeedOf(p plan.Plan) uint64 { return driver.HashOf(p.Scenario) + uint64(p.Se
 // ConditionsOf returns the conditions of a cluster on which every part of a plan is carried out.
 func ConditionsOf(p plan.Plan) driver.Conditions {
 	const productionPieceBytes = 2 << 20
-	changesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
 	var farRoundTrip time.Duration
 	for _, link := range p.SlowLinks {
 		farRoundTrip = max(farRoundTrip, 2*link.Wait)
@@ -122,6 +141,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		Filled:           p.Cluster.Fill > 0,
 		VolumeBytes:      p.Volume(),
 		WrongClocks:      len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
+		WrongClocksFrom:  wrongClocksFrom(p),
 		OldLevel:         slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
 		Planned:          p.Planned,
 		LongKeys:         p.Work.LongKeys,
@@ -130,6 +150,22 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		Sharded:          !p.Elastic.Enabled() && p.Cluster.Partitions > 1,
 		LargeBytes:       2 * cmp.Or(p.Limits.Message, productionPieceBytes),
 	}
+}
+
+func changesClock(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
+
+// wrongClocksFrom returns [driver.Conditions.WrongClocksFrom].
+func wrongClocksFrom(p plan.Plan) time.Duration {
+	if len(p.Clocks) > 0 {
+		return 0
+	}
+	from := driver.Endless
+	for _, s := range p.Strikes {
+		if changesClock(s) {
+			from = min(from, s.At)
+		}
+	}
+	return from
 }
 
 // extraMemoryOf returns [driver.Conditions.ExtraMemoryBytes]. A large server has twice the memory limit.

@@ -16,7 +16,7 @@ func TestClaimsHaveTheirWorkloads(t *testing.T) {
 		checked := map[string]bool{}
 		for seed := range sim.Seed(12) {
 			p := plan.Draw(s, seed)
-			texts, chosen := ClaimsOf(p), Choose(p, ConditionsOf(p))
+			texts, chosen := ClaimsOf(p), Choose(p, ConditionsOf(p), nil)
 			for _, c := range claims {
 				if slices.Contains(texts, c.text) {
 					made[c.text] = true

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -22,8 +23,17 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 		return s.At < formationTime && !isInstantRestart
 	}
 	isUnformed := p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)
-	if !isHealthy(p) || isUnformed || (!p.Elastic.Enabled() && hasOneWayFault(p)) {
-		faults.List = append(faults.List, driver.Fault{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded})
+	wholeRun := driver.Fault{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded}
+	switch {
+	case !isHealthy(p):
+		wholeRun.Exemption = exempt.UnhealthyPlan
+	case isUnformed:
+		wholeRun.Exemption = exempt.UnformedCluster
+	case !p.Elastic.Enabled() && hasOneWayFault(p):
+		wholeRun.Exemption = exempt.OneWayStatic
+	}
+	if wholeRun.Exemption != nil {
+		faults.List = append(faults.List, wholeRun)
 	}
 	for _, s := range p.Strikes {
 		faults.List = append(faults.List, effectsOf(s, address)...)
@@ -86,6 +96,8 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 	switch s.Kind {
 	case plan.Transfer, plan.ChangeUsers:
 		f.Effect, f.To = driver.Election, f.From
+	case plan.ChangePartitions, plan.ChangeRules:
+		f.Effect = driver.Election
 	case plan.Crash, plan.Stop:
 		return onNode(driver.Down, false)
 	case plan.Pause, plan.Stall:
@@ -94,14 +106,22 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 		return onNode(driver.CutOff, s.Clients)
 	case plan.SlowNode, plan.SlowDisk, plan.StickDisk:
 		return onNode(driver.Impaired, s.Kind == plan.SlowNode)
+	case plan.FailSync, plan.FailAppend, plan.FailFile, plan.FailRead, plan.FillDisk, plan.CrowdDisk, plan.ExhaustFiles:
+		f.FullDisk = s.Kind == plan.CrowdDisk
+		return onNode(driver.Impaired, false)
+	case plan.Corrupt, plan.CorruptSnapshot, plan.RotSnapshot, plan.Misdirect, plan.LoseLog, plan.LoseSnapshot:
+		f.To, f.Exemption = driver.Endless, exempt.DamagedDisk
+		return onNode(driver.Impaired, false)
 	case plan.CutLink, plan.CutPair, plan.ClogLink:
 		f.Effect, f.Node, f.Peer = driver.BrokenLink, address(s.Struck), address(s.To)
 	case plan.Split:
 		return brokenLinksOf(s, address)
 	case plan.Swizzle, plan.CutClient, plan.CrashClient, plan.CloseClient:
-		f.Effect = driver.Unbounded
-	default: // a client cannot know when the cluster has repaired a replica or changed its members
-		f.Effect, f.To = driver.Unbounded, driver.Endless
+		f.Effect, f.Exemption = driver.Unbounded, exempt.WideFault
+	case plan.JumpClock, plan.DriftClock:
+		f.Effect, f.To, f.Exemption = driver.Unbounded, driver.Endless, exempt.WrongClocks
+	default:
+		f.Effect, f.To, f.Exemption = driver.Unbounded, driver.Endless, exempt.ChangedMembers
 	}
 	return []driver.Fault{f}
 }

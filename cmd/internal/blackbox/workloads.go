@@ -31,6 +31,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/times"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/twins"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -47,23 +48,23 @@ const (
 var workloads = []workloadKind{
 	{name: "appends", run: appends.Run, allowsKeyOrder: true},
 	{name: "twins", run: twins.Run},
-	{name: "keyspace", run: keyspace.Run, possible: startsEmpty, needs: noFill},
-	{name: "flushes", run: runFlushes, alone: true, possible: startsEmpty, needs: noFill},
+	{name: "keyspace", run: keyspace.Run, possible: startsEmpty, needs: noFill, omitted: exempt.FilledSkip},
+	{name: "flushes", run: runFlushes, alone: true, possible: startsEmpty, needs: noFill, omitted: exempt.FilledSkip},
 	{name: "connections", run: connections.Run},
 	{
-		name: "times", run: times.Run,
+		name: "times", run: times.Run, omitted: exempt.WrongClocks,
 		possible: func(c driver.Conditions) bool { return !c.WrongClocks && c.AtNewestLevel() }, needs: "correct clocks and " + newestLevel,
 	},
 	{name: "functions", run: functions.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel, wanted: plan.Plan.Resizes},
 	{name: "strings", run: longstrings.Run},
 	{
-		name: "rotations", run: rotations.Run, allowsKeyOrder: true,
+		name: "rotations", run: rotations.Run, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
 		possible: hasAmpleResources, needs: ampleResources,
 		wanted: func(p plan.Plan) bool { return p.Limits.Effort > 0 || p.Work.Long > 0 },
 	},
 	{name: "loads", run: loads.Run, allowsKeyOrder: true},
 	{
-		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true,
+		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true, omitted: exempt.FaultsSkip,
 		possible: mayTimeJobs, needs: "a simulation without faults, no memory or volume limit, and " + newestLevel,
 		wanted: func(p plan.Plan) bool { return p.Seed%16 == 3 }, // so that a short campaign meets it
 	},
@@ -94,7 +95,7 @@ var workloads = []workloadKind{
 		wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 },
 	},
 	{
-		name: "users", run: users.Run, possible: mayHaveUsers, needs: "a directory group and " + newestLevel,
+		name: "users", run: users.Run, possible: mayHaveUsers, needs: "a directory group and " + newestLevel, omitted: exempt.StaticSkip,
 		wanted: func(plan.Plan) bool { return true },
 	},
 	{name: "queues", run: queues.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
@@ -106,22 +107,22 @@ var workloads = []workloadKind{
 	{name: "streams", run: streams.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: expiry.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
 	{
-		name: "purges", run: purges.Run, alone: true, allowsKeyOrder: true,
+		name: "purges", run: purges.Run, alone: true, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
 		possible: mayPurge, needs: "a simulation with correct clocks, " + ampleResources,
 		wanted: func(p plan.Plan) bool { return p.Work.Expiring > 0 && !p.Lasting.Enabled() && p.Seed%8 == 5 },
 	},
 	{
-		name: "drains", run: drains.Run, alone: true, allowsKeyOrder: true,
+		name: "drains", run: drains.Run, alone: true, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
 		possible: mayDrain, needs: "a simulation with " + ampleResources,
 		wanted: func(p plan.Plan) bool { return p.Work.Scripts > 0 && !p.Lasting.Enabled() && p.Seed%16 == 6 },
 	},
 	{
-		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster,
+		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster, omitted: exempt.StaticSkip,
 		possible: maySwitch, needs: "a directory group, no memory or volume limit, and " + newestLevel,
 	},
-	{name: "slots", run: slots.Run, allowsKeyOrder: true},
+	{name: "slots", run: slots.Run, last: slots.AwaitReplicas, allowsKeyOrder: true},
 	{
-		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true,
+		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
 		possible: mayRunApplications, needs: "no volume limit, lasting faults if there is a memory limit, and " + newestLevel,
 		wanted: testsApplications,
 	},

@@ -82,7 +82,7 @@ func (c Config) workloads() []string {
 	if len(c.Only) > 0 {
 		return c.Only
 	}
-	names := blackbox.Choose(c.Plan, c.conditions())
+	names := blackbox.Choose(c.Plan, c.conditions(), nil)
 	for _, name := range []string{goWorkloadName, blackbox.ApplicationsWorkload} {
 		if more := append(slices.Clip(names), name); blackbox.CheckChoice(more, c.conditions()) == nil {
 			names = more

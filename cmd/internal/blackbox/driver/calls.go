@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -61,7 +62,7 @@ func (c *Client) Exchange(commands ...Command) []Result {
 		c.Count(one, r)
 		results[i] = r
 	}
-	if problem := resentTwice(commands, results); problem != "" && !inParts {
+	if problem := resentTwice(commands, results); problem != "" && !c.Excuses(exempt.PipelineInParts, inParts) {
 		c.Failf(ErrorsDocumented, "%s", problem)
 	}
 	return results
@@ -130,7 +131,7 @@ func (c *Client) Insist(commands ...Command) ([]Result, bool) {
 		if i < 0 {
 			return results, true
 		}
-		if ErrorCode(results[i].Value) == "OVERLOADED" { // it asks for less load (docs/guarantees.md)
+		if c.Excuses(exempt.OverloadedPipeline, ErrorCode(results[i].Value) == "OVERLOADED") {
 			w = Plain
 		}
 		if c.Now() > deadline {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -242,7 +243,8 @@ func (c *Client) receive(timeout time.Duration) (v reply.Value, err error) {
 	// If the limit for unread replies is small, one client can exhaust it while the network delays the replies of
 	// another client. The node then closes the delayed connection, and the outcome of its commands is unknown
 	// (docs/redis.md).
-	if err == nil && c.Conditions.UnreadBytes > 0 && v.IsError() && bytes.Contains(v.Text, []byte(tooManyUnread)) {
+	isAtLimit := err == nil && v.IsError() && bytes.Contains(v.Text, []byte(tooManyUnread))
+	if isAtLimit && c.Excuses(exempt.UnreadReplies, c.Conditions.UnreadBytes > 0) {
 		err = net.ErrClosed
 	}
 	if err != nil && err != errSilent {

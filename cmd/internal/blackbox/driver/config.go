@@ -6,6 +6,7 @@ import (
 	"time"
 
 	goclient "github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -61,6 +62,8 @@ type Config struct {
 	WaiterMoves func(key string) []time.Time
 	// KeyMoves, unless nil, returns the approximate times at which a key or a shard channel has moved to another partition.
 	KeyMoves func(key string) []time.Time
+	// Tally, unless nil, records the exemptions that apply. The caller of [Run] must not use it during the run.
+	*exempt.Tally
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.
 	Observe func(Call)
 }
@@ -77,6 +80,8 @@ type Conditions struct {
 	VolumeBytes int
 	// WrongClocks is set if the wall clock of a node may differ from the clients' clock.
 	WrongClocks bool
+	// WrongClocksFrom is the time until which all clocks are right, even if WrongClocks is set.
+	WrongClocksFrom time.Duration
 	// FailingFiles is set if a fault may keep a node from creating or extending the temporary files of a backup.
 	FailingFiles bool
 	// OldLevel is set if the cluster may be below the newest feature level.
@@ -95,6 +100,8 @@ type Conditions struct {
 	Simulated bool
 	// Calm is set if the run has no faults and no stalls. Only a simulation can guarantee that.
 	Calm bool
+	// CalmBetweenFaults is set if only the injected faults can delay a message for long.
+	CalmBetweenFaults bool
 	// Planned is set if the only faults are an operator's planned work, such as graceful restarts.
 	Planned bool
 	// SlowStart is set if the cluster may take seconds to serve its first commands, even if it is calm.
@@ -126,6 +133,34 @@ func (c Conditions) AtNewestLevel() bool { return !c.OldLevel }
 
 // LimitsSpace reports whether writes may be refused because memory or a disk is full.
 func (c Conditions) LimitsSpace() bool { return c.MemoryBytes > 0 || c.VolumeBytes > 0 }
+
+// HasSmallThresholds reports whether the run has reduced the sizes and the memory of production.
+func (c Conditions) HasSmallThresholds() bool {
+	const productionLargeBytes = 4 << 20
+	return c.LargeBytes < productionLargeBytes
+}
+
+// RightClocksUntil returns the time from which a clock may be wrong, or [Endless].
+func (c Conditions) RightClocksUntil() time.Duration {
+	if c.WrongClocks {
+		return c.WrongClocksFrom
+	}
+	return Endless
+}
+
+// SnapshotTime returns the extra time that the transfer of all data may take if snapshots travel in small pieces or at a low
+// rate. The given number of transfers share that rate.
+func (c Conditions) SnapshotTime(transfers int) (extra time.Duration) {
+	// The workloads store a few hundred KiB. Long values add to that, but take few pieces.
+	const dataBytes, allBytes, timePerPiece = 512 << 10, 2 << 20, 50 * time.Millisecond
+	if c.SnapshotPieceBytes > 0 {
+		extra += time.Duration(dataBytes/c.SnapshotPieceBytes) * timePerPiece
+	}
+	if c.SnapshotRate > 0 {
+		extra += time.Duration(transfers*allBytes/c.SnapshotRate) * time.Second
+	}
+	return extra
+}
 
 // A Period is a span of time, relative to the start of the run.
 type Period struct{ From, To time.Duration }

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // An Effect is what a fault does to the nodes of a cluster.
@@ -45,6 +47,8 @@ type Fault struct {
 	Distant bool
 	// Spare is set if every group is known to keep its majority without the node, whatever [Faults.Tolerated] is.
 	Spare bool
+	// Exemption, unless nil, is the reason why the fault is described as wider or longer than it was injected.
+	Exemption *exempt.Row
 }
 
 // Faults lists the faults that were injected into a cluster during a run.
@@ -58,6 +62,15 @@ type Faults struct {
 	TooFar map[string][]string
 	// DiskStalls has, by [Node.Address], the times at which syncs of at least 250 ms ended. They need no injected fault.
 	DiskStalls map[string][]time.Duration
+}
+
+// InjectedFaults returns [Config.Faults]. If the faults are not known, it returns one that may explain anything.
+func (r *run) InjectedFaults() Faults {
+	faults := Faults{List: []Fault{{Period: Period{0, Endless}, Effect: Unbounded}}}
+	if r.Faults != nil && !r.Canceled() {
+		r.Wait(func() { faults = r.Faults() })
+	}
+	return faults
 }
 
 // Endless is the end of a period that outlasts the run.

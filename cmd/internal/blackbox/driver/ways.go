@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -203,7 +204,7 @@ func (c *Client) Unpack(commands []Command, whole Result) []Result {
 		results[i].Value = whole.Items[i]
 		results[i].Outcome = c.Judge(one, whole.Items[i])
 		// A script in a transaction may catch a refusal with pcall, and return it as its own error.
-		caught := results[i].Outcome == Refused && strings.HasPrefix(one.Name(), "EVAL")
+		caught := results[i].Outcome == Refused && c.Excuses(exempt.CaughtRefusal, strings.HasPrefix(one.Name(), "EVAL"))
 		if (results[i].Outcome == Refused && !caught) || results[i].Outcome == Unknown {
 			c.Failf(ErrorsDocumented, "%s returned %s inside an atomic group that took effect", one, Show(whole.Items[i]))
 		}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -36,12 +37,14 @@ func (w *Workload) Spawn(o Options, f func(*Client)) {
 // Join waits until all goroutines that Spawn has started have returned.
 func (w *Workload) Join() { w.Wait(w.Running.Wait) }
 
-// Keys returns n key names. In a third of the runs they share a hash tag, and so a partition. Long keys have their padding after
-// the workload's name, so that their common prefix exceeds the bounds of moves.
-func (w *Workload) Keys(n int) []string {
-	keys := w.ShortKeys(n)
-	for i, key := range keys {
-		keys[i] = w.Name + ":" + w.Padding(key) + strings.TrimPrefix(key, w.Name+":")
+// Keys returns n key names. In a third of the runs they share a hash tag, and so a partition.
+func (w *Workload) Keys(n int) []string { return w.Padded(w.ShortKeys(n)) }
+
+// Padded makes some of the [Workload.ShortKeys] long. The padding follows the workload's name, so that their common prefix exceeds
+// the bounds of moves.
+func (w *Workload) Padded(names []string) (keys []string) {
+	for _, name := range names {
+		keys = append(keys, w.Name+":"+w.Padding(name)+strings.TrimPrefix(name, w.Name+":"))
 	}
 	return keys
 }
@@ -69,12 +72,18 @@ func (w *Workload) Padding(name string) string {
 	switch {
 	case float64(choice%shares) >= w.Conditions.LongKeys*shares:
 		return ""
-	case w.Conditions.UnreadBytes > 0: // a router with so small a limit rightly refuses to block on a single long key
-		return ""
 	case choice/shares%longOdds == 0:
 		return strings.Repeat(PaddingLetter, 255<<10)
 	}
 	return strings.Repeat(PaddingLetter, 17<<10)
+}
+
+// SavesSpace reports whether the caller must omit data that would fill a cluster with limited memory or volumes.
+func (w *Workload) SavesSpace() bool { return w.Excuses(exempt.SmallData, w.Conditions.LimitsSpace()) }
+
+// AvoidsPartialRefusals reports whether the caller must omit scripts of which a full store could refuse a part unnoticed.
+func (w *Workload) AvoidsPartialRefusals() bool {
+	return w.Excuses(exempt.PartialRefusals, w.Conditions.LimitsSpace())
 }
 
 // Fail reports violations. After a cancellation, histories are incomplete and nothing is reported.

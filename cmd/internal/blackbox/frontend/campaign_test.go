@@ -26,16 +26,17 @@ import (
 
 // The flags of a campaign mean what they mean for 'understudy sim run'.
 var (
-	campaignFlag  = flag.Bool("campaign", false, "run many seeds of the scenarios that the arguments name, or of all")
-	seedFlag      = flag.Uint64("seed", 1, "`number` of the first seed")
-	seedsFlag     = flag.Int("seeds", 0, "`number` of seeds per scenario; the default is 1, or unlimited with -for")
-	forFlag       = flag.Duration("for", 0, "`time` after which no new run starts")
-	workersFlag   = flag.Int("workers", runtime.GOMAXPROCS(0), "`number` of runs in parallel")
-	repeatFlag    = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
-	stopAfterFlag = flag.Int("stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
-	completeFlag  = flag.Bool("complete", false, "stop when every command and every combination of features was tried, and fail if one was not")
-	marksFlag     = flag.Bool("marks", false, "print how many runs reached each mark (a rarely executed code path)")
-	jsonFlag      = flag.Bool("json", false, "print the summary as JSON")
+	campaignFlag   = flag.Bool("campaign", false, "run many seeds of the scenarios that the arguments name, or of all")
+	seedFlag       = flag.Uint64("seed", 1, "`number` of the first seed")
+	seedsFlag      = flag.Int("seeds", 0, "`number` of seeds per scenario; the default is 1, or unlimited with -for")
+	forFlag        = flag.Duration("for", 0, "`time` after which no new run starts")
+	workersFlag    = flag.Int("workers", runtime.GOMAXPROCS(0), "`number` of runs in parallel")
+	repeatFlag     = flag.Float64("repeat", 0.05, "`fraction` of runs to repeat as a determinism check")
+	stopAfterFlag  = flag.Int("stop-after", 0, "`number` of failed runs after which to stop; 0 means no limit")
+	completeFlag   = flag.Bool("complete", false, "stop when every command and every combination of features was tried, and fail if one was not")
+	marksFlag      = flag.Bool("marks", false, "print how many runs reached each mark (a rarely executed code path)")
+	exemptionsFlag = flag.Bool("exemptions", false, "print in how many runs each exemption excused a failure or skipped a test")
+	jsonFlag       = flag.Bool("json", false, "print the summary as JSON")
 )
 
 // The exit codes are those of 'understudy sim run'.

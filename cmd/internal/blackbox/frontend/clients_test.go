@@ -14,6 +14,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -87,7 +88,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 		Cluster: simulated{c}, GoClient: c.Client, Operator: c.Client, Seed: blackbox.SeedOf(p), Duration: p.Duration, Healed: healed,
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
 		WaiterMoves: c.WaiterMoves, KeyMoves: c.KeyMoves, Faults: func() driver.Faults { return faultsOf(c, p) },
-		Refusals: func() map[string][]driver.Period { return refusalsOf(c) },
+		Refusals: func() map[string][]driver.Period { return refusalsOf(c) }, Tally: new(exempt.Tally),
 		Observe: func(call driver.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
 			if *callsFlag {
@@ -96,6 +97,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 		},
 	}
 	config.Conditions.Simulated, config.Conditions.Calm = true, isCalm(p)
+	config.Conditions.CalmBetweenFaults = isCalmBetweenFaults(p)
 	// Unlike TCP, the simulated network does not retransmit a lost message, and the sender may wait a second before it
 	// retries. Pipelines, and replies that wait for a feed, can add up several such waits.
 	config.Conditions.Busy = p.Network.Loss > 0
@@ -109,7 +111,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
 	config.Conditions.SnapshotRate, config.Conditions.StrictCluster = p.Limits.Pace, settings.StrictCluster
-	config.Workloads = blackbox.Choose(p, config.Conditions)
+	config.Workloads = blackbox.Choose(p, config.Conditions, config.Tally)
 	if *workloadsFlag != "" {
 		config.Workloads = strings.Split(*workloadsFlag, ",")
 	}
@@ -124,7 +126,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 	}
 	if *summaryFlag {
 		s := summarize(config, report, trace.Sum64())
-		s.Marks = c.Marks()
+		s.Marks, s.Exemptions = c.Marks(), append(c.Exemptions(), config.Names()...)
 		line, err := json.Marshal(s)
 		if err != nil {
 			t.Fatal(err)
@@ -182,8 +184,9 @@ func drawSettings(p plan.Plan) (s simtest.Settings) {
 	}
 	// Only plans without faults guarantee that all nodes have heard of a command before its reply.
 	s.NearClients = r.IntN(4) == 0 || (isCalm(p) && r.IntN(2) == 0)
-	// Each part takes a round trip, so a slow link needs the short values that come with this setting.
-	if r.IntN(3) == 0 || len(p.SlowLinks) > 0 {
+	// Each part takes a round trip, so tiny parts on a slow link need the short values that come with this setting.
+	hasTinyParts := p.Limits.Scale+p.Limits.Load > 0
+	if r.IntN(3) == 0 || (hasTinyParts && len(p.SlowLinks) > 0) {
 		s.LongValueBytes = 300
 	}
 	if r.IntN(2) == 0 {
@@ -197,9 +200,12 @@ func drawSettings(p plan.Plan) (s simtest.Settings) {
 
 // isCalm reports whether nothing in a plan can delay a message for long.
 func isCalm(p plan.Plan) bool {
+	return len(p.Strikes) == 0 && !p.Lasting.Enabled() && isCalmBetweenFaults(p)
+}
+
+func isCalmBetweenFaults(p plan.Plan) bool {
 	n := p.Network
-	hasFaults := len(p.Strikes) > 0 || p.Lasting.Enabled()
-	return !hasFaults && len(p.SlowLinks)+len(p.Machines) == 0 && n.Loss+n.Reorder+n.Tail == 0 && n.Late == 0 && p.Limits.Bandwidth == 0
+	return len(p.SlowLinks)+len(p.Machines) == 0 && n.Loss+n.Reorder+n.Tail == 0 && n.Late == 0 && p.Limits.Bandwidth == 0
 }
 
 // simulated is a simulated cluster as the clients see it.

@@ -25,17 +25,18 @@ const summaryLabel = "summary: "
 
 // A summary is what the process of a run reports to the campaign.
 type summary struct {
-	Workloads []string
-	Vacuous   []string
-	Calls     int
-	Succeeded map[string]int
-	Rejected  map[string]int
-	Table     []string
-	Met       map[string]map[string]int // by condition and way
-	Marks     map[string]int
-	Pauses    driver.Pauses
-	Trace     uint64           // a hash of all calls, with their times and outcomes
-	Violation *check.Violation // the first
+	Workloads  []string
+	Vacuous    []string
+	Calls      int
+	Succeeded  map[string]int
+	Rejected   map[string]int
+	Table      []string
+	Met        map[string]map[string]int // by condition and way
+	Marks      map[string]int
+	Exemptions []string
+	Pauses     driver.Pauses
+	Trace      uint64           // a hash of all calls, with their times and outcomes
+	Violation  *check.Violation // the first
 }
 
 func summarize(config blackbox.Config, report blackbox.Report, trace uint64) summary {

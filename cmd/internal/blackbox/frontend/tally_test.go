@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
@@ -29,8 +30,9 @@ type tally struct {
 	table               []string
 	met                 map[string]map[string]int
 	// marks counts the runs that have reached each mark.
-	marks  map[string]int
-	pauses driver.Pauses
+	marks      map[string]int
+	exemptions exempt.Counts
+	pauses     driver.Pauses
 	// paused is the run with the longest pause while a majority was healthy.
 	paused job
 }
@@ -46,6 +48,7 @@ func newTally() *tally {
 		began: time.Now(), reported: time.Now(),
 		ran: map[string]int{}, vacuous: map[string]int{}, marks: map[string]int{},
 		succeeded: map[string]int{}, rejected: map[string]int{}, met: map[string]map[string]int{},
+		exemptions: exempt.NewCounts(slices.Concat(exempt.Rows(false), exempt.Rows(true))),
 	}
 }
 
@@ -71,6 +74,7 @@ func (t *tally) add(o outcome) {
 	for name := range o.Marks {
 		t.marks[name]++
 	}
+	t.exemptions.Add(o.Exemptions)
 	if o.Pauses.WithMajority > t.pauses.WithMajority {
 		t.paused = o.job
 	}
@@ -132,6 +136,10 @@ func (t *tally) print(out io.Writer) {
 			fmt.Fprintf(out, "%-40s %d\n", m.Name, t.marks[m.Name])
 		}
 	}
+	if *exemptionsFlag {
+		fmt.Fprintln(out)
+		t.exemptions.Print(out, t.runs)
+	}
 	fmt.Fprintf(out, "\n%s with %s in %v; %d repeated; %d failed\n", campaign.FormatCount(t.runs, "run"),
 		campaign.FormatCount(t.calls, "command"), time.Since(t.began).Round(time.Second), t.repeated, t.failed)
 	if t.pauses.Longest > 0 {
@@ -182,6 +190,7 @@ func (t *tally) printJSON(out io.Writer) {
 	if err := encoder.Encode(map[string]any{
 		"runs": t.runs, "failures": failures, "vacuous": t.vacuous, "succeeded": t.succeeded, "met": t.met, "marks": t.marks,
 		"longestPauseSeconds": t.pauses.Longest.Seconds(), "longestPauseWithMajoritySeconds": t.pauses.WithMajority.Seconds(),
+		"exemptions": t.exemptions,
 	}); err != nil {
 		fmt.Fprintln(os.Stderr, "frontend:", err)
 	}

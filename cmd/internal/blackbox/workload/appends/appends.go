@@ -54,7 +54,7 @@ func Run(w *driver.Workload) {
 	w.Spawn(driver.Options{}, a.ReadAll)
 	w.Join()
 	w.Fail(listappend.Check(a.History)...)
-	w.Fail(checkNullExecs(a.nulls, a.History)...)
+	w.Fail(checkNullExecs(a.nulls, a.History, w.Tally)...)
 	committed := func(t listappend.Transaction) bool { return t.Outcome == listappend.Committed && t.Writes() }
 	w.Require(slices.ContainsFunc(a.History, committed), "no append was acknowledged")
 }
@@ -151,7 +151,7 @@ func (a *Lists) Operate(c *driver.Client) {
 		results := c.Send(w, CommandsOf(steps)...)
 		a.Record(c, string(w), steps, results)
 		if w != driver.Scripted {
-			a.noteNull(nil, results[0].Began, results[0])
+			a.noteNull(nil, results[0].Began, results[0], false)
 		}
 	default:
 		a.RecordEach(c, string(w), steps, c.Send(w, CommandsOf(steps)...))

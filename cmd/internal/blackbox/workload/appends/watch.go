@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -44,9 +45,7 @@ func (a *Lists) watch(c *driver.Client, steps []Step) {
 	}
 	results := c.Transact(CommandsOf(steps)...)
 	isMissing := func(r driver.Result) bool { return len(r.Text)+len(r.Items) == 0 }
-	if watchesExactly(c.Conditions) || !slices.ContainsFunc(values[:len(reads)], isMissing) {
-		a.noteNull(keys, before[0].Began, results[0])
-	}
+	a.noteNull(keys, before[0].Began, results[0], slices.ContainsFunc(values[:len(reads)], isMissing) && !watchesExactly(c.Conditions))
 	if results[0].OK() {
 		for i, watched := range reads {
 			unchanged := results[0]
@@ -121,17 +120,18 @@ func runSpoiled(c *driver.Client, key, cause string, commands ...driver.Command)
 type nullExec struct {
 	watched      []string
 	began, ended time.Duration // from WATCH to the reply
+	isInexact    bool          // a watched key was missing, and its partition may have forgotten its removals
 }
 
 // noteNull records a transaction if its EXEC returned null. The result may be that of any command in the transaction.
-func (a *Lists) noteNull(watched []string, began time.Duration, r driver.Result) {
+func (a *Lists) noteNull(watched []string, began time.Duration, r driver.Result, isInexact bool) {
 	if r.Outcome == driver.Refused && r.Null {
-		a.nulls = append(a.nulls, nullExec{watched, began, r.Ended})
+		a.nulls = append(a.nulls, nullExec{watched, began, r.Ended, isInexact})
 	}
 }
 
 // checkNullExecs requires that each null has a cause: an append to a watched key that may have taken effect meanwhile.
-func checkNullExecs(nulls []nullExec, history []listappend.Transaction) (violations []check.Violation) {
+func checkNullExecs(nulls []nullExec, history []listappend.Transaction, tally *exempt.Tally) (violations []check.Violation) {
 	appendsTo := map[string][]listappend.Transaction{}
 	for _, t := range history {
 		for _, op := range t.Ops {
@@ -145,7 +145,7 @@ func checkNullExecs(nulls []nullExec, history []listappend.Transaction) (violati
 			return t.Began < n.ended && (t.Ended > n.began || t.Outcome == listappend.Unknown)
 		}
 		mayHaveChanged := func(key string) bool { return slices.ContainsFunc(appendsTo[key], overlaps) }
-		if !slices.ContainsFunc(n.watched, mayHaveChanged) {
+		if !slices.ContainsFunc(n.watched, mayHaveChanged) && !tally.Excuses(exempt.ForgottenRemovals, n.isInexact) {
 			violations = append(violations, driver.NewViolation(WatchNeedsChange, n.ended,
 				"EXEC returned null, although nothing has changed the watched keys %v since %v", n.watched, n.began))
 		}

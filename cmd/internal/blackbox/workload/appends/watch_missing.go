@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // watchMissingKeys watches new keys while other keys come and go, as the producer of a job queue does. Its watches last long
@@ -40,7 +41,7 @@ func watchMissing(c, other *driver.Client, prefix string) (ended bool) {
 		}
 	}
 	unrelated := prefix + "unrelated"
-	if spoils && !c.Conditions.LimitsSpace() { // with small thresholds, these keys make the partition forget the removal
+	if spoils && !c.SavesSpace() { // with small thresholds, these keys make the partition forget the removal
 		unrelated += "{" + key + "}" + strings.Repeat("x", 100)
 	}
 	createAndDelete(other, numberedKeys(unrelated, keys)...)
@@ -50,7 +51,7 @@ func watchMissing(c, other *driver.Client, prefix string) (ended bool) {
 	switch {
 	case spoils && exec.OK():
 		c.Failf(WatchSeesChange, "a transaction took effect, although the watched key %s was created and deleted", key)
-	case !spoils && aborted && watchesExactly(c.Conditions):
+	case !spoils && aborted && !c.Excuses(exempt.ForgottenRemovals, !watchesExactly(c.Conditions)):
 		c.Failf(WatchNeedsChange, "EXEC returned null, although the %d watched keys %swatched* stayed missing", len(watched), prefix)
 	}
 	return aborted || exec.OK()
@@ -75,7 +76,5 @@ func createAndDelete(c *driver.Client, keys ...string) bool {
 
 // watchesExactly reports whether the cluster remembers enough removals that no WATCH of a missing key fails needlessly.
 func watchesExactly(c driver.Conditions) bool {
-	const productionLargeBytes = 4 << 20
-	hasSmallThresholds := c.LargeBytes < productionLargeBytes
-	return c.AtNewestLevel() && !hasSmallThresholds && !c.LimitsSpace()
+	return c.AtNewestLevel() && !c.HasSmallThresholds() && !c.LimitsSpace()
 }

@@ -24,7 +24,7 @@ func TestNullExecNeedsCause(t *testing.T) {
 		{"concurrent read", []string{"x"}, listappend.Transaction{Began: 5, Ended: 15, Ops: []listappend.Op{{Key: "x"}}}, true},
 		{"nothing is watched", nil, listappend.Transaction{Began: 5, Ended: 15, Ops: appendToX}, true},
 	} {
-		violations := checkNullExecs([]nullExec{{test.watched, 10, 20}}, []listappend.Transaction{test.other})
+		violations := checkNullExecs([]nullExec{{test.watched, 10, 20, false}}, []listappend.Transaction{test.other}, nil)
 		if failed := len(violations) == 1 && violations[0].Check == WatchNeedsChange; failed != test.fails {
 			t.Errorf("%s: got the violations %v", test.name, violations)
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -76,7 +77,7 @@ func Run(w *driver.Workload) {
 		w.Spawn(driver.Options{Steady: true}, a.carryBallast)
 	}
 	idle := &idleWorkers{applications: a}
-	if w.Conditions.MemoryBytes == 0 { // their queues would fill the memory
+	if !w.Excuses(exempt.SmallData, w.Conditions.MemoryBytes > 0) { // their queues would fill the memory
 		w.Spawn(driver.Options{Steady: true}, idle.employ)
 	}
 	if !w.Conditions.Calm && !a.oneLibrary && w.Rand.IntN(2) == 0 { // the other runs allow no switch without a fault
@@ -153,10 +154,7 @@ func (a *applications) start(w *driver.Workload, app *application) {
 // because their return may disturb the applications.
 func (a *applications) awaitEnd(w *driver.Workload) {
 	w.Wait(func() { <-w.Stopped })
-	a.faults = driver.Faults{List: []driver.Fault{{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded}}}
-	if w.Faults != nil && !w.Canceled() {
-		w.Wait(func() { a.faults = w.Faults() })
-	}
+	a.Tally, a.faults = w.Tally, w.InjectedFaults()
 	for _, f := range a.faults.List {
 		if f.Effect == driver.CutOff && f.Length() >= staleTime {
 			w.Sleep(f.To + returnTime - w.Now())

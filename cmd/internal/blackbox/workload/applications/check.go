@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -43,6 +44,7 @@ const (
 
 // A serviceHistory is what the applications of a run have seen, together with the faults.
 type serviceHistory struct {
+	*exempt.Tally
 	faults driver.Faults
 	end    time.Duration
 	// These flags are as in [driver.Conditions].
@@ -105,6 +107,11 @@ type idleWait struct {
 }
 
 func (h *serviceHistory) check() (violations []check.Violation) {
+	for _, f := range h.faults.List {
+		if f.Exemption != nil {
+			h.Note(f.Exemption)
+		}
+	}
 	for _, period := range h.faults.StablePeriods(h.end) {
 		for _, track := range h.tracks {
 			violations = append(violations, h.checkServed(track, period)...)
@@ -125,27 +132,19 @@ func (t *serviceTrack) pauses(end time.Duration) (pauses []driver.Period) {
 // checkServed returns the first violation of the guarantee for one connection in a stable period.
 func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []check.Violation {
 	allowed, faults := serviceTime, h.faults.During(driver.Period{From: stable.From, To: stable.From})
-	if h.shortTimeout && slices.ContainsFunc(faults, func(f driver.Fault) bool { return f.Effect == driver.Impaired }) {
-		return nil // a slow node needs the default timeout
-	}
 	if slices.ContainsFunc(faults, func(f driver.Fault) bool { return f.Silent }) {
 		allowed += t.timeout
 	}
-	due, longest := max(stable.From+allowed, h.fullUntil+staleTime), steadyPause
+	due := stable.From + allowed
 	for _, f := range faults {
-		if f.FullDisk || f.Lossy {
+		if f.Lossy {
 			due = max(due, f.From+containTime)
 		}
 	}
-	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
-	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
-	isThrottled := func(f driver.Fault) bool { return f.Distant && h.slowAtDistance }
-	delaysRequests := slices.ContainsFunc(faults, losesPackets) || slices.ContainsFunc(faults, isThrottled)
-	if h.busy || delaysRequests {
-		longest = allowed
-	}
 	for _, pause := range t.pauses(h.end) {
-		if pause = pause.Within(stable); pause.To > due && pause.Length() > longest+h.slowDrainTime(pause) {
+		pause = pause.Within(stable)
+		isLate := pause.To > due && pause.Length() > steadyPause
+		if isLate && !h.excusesOutage(faults, pause.To) && !h.excusesPause(faults, pause, allowed) {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, pause.To,
 				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
@@ -153,20 +152,52 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	}
 	handedOver := false
 	for _, f := range t.failures {
-		if !handedOver && f.From > due && h.isSlowMastersHandover(t, f) {
+		switch {
+		case f.From <= due || f.To >= stable.To || h.excusesOutage(faults, f.From):
+		case !handedOver && h.Excuses(exempt.SlowMaster, h.isSlowMastersHandover(t, f)):
 			handedOver = true
-			continue
-		}
-		// Such faults excuse only timeouts. The default timeout of a node is longer than steadyPause.
-		isDelayed := delaysRequests && f.Length() >= min(t.timeout, steadyPause)
-		isExcused := h.busy || isDelayed || (f.isReply && h.shortTimeout) || (!f.isReply && h.isClosedByFailover(f.node, f.Period))
-		if f.From > due && f.To < stable.To && !isExcused {
+		case !h.excusesFailure(faults, t, f):
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
 				t.name, rounded(stable.From), f.text)}
 		}
 	}
 	return nil
+}
+
+// excusesOutage reports whether no service is required at a time. It takes the faults at the start of the stable period.
+func (h *serviceHistory) excusesOutage(faults []driver.Fault, at time.Duration) bool {
+	isSlow := func(f driver.Fault) bool { return f.Effect == driver.Impaired }
+	hasJustFilled := func(f driver.Fault) bool { return f.FullDisk && at <= f.From+containTime }
+	return h.Excuses(exempt.FullMemory, at <= h.fullUntil+staleTime) ||
+		h.Excuses(exempt.FullDiskPause, slices.ContainsFunc(faults, hasJustFilled)) ||
+		h.Excuses(exempt.ShortTimeout, h.shortTimeout && slices.ContainsFunc(faults, isSlow))
+}
+
+// excusesPause takes a pause above steadyPause, and the pause that the guarantee allows after a fault.
+func (h *serviceHistory) excusesPause(faults []driver.Fault, pause driver.Period, allowed time.Duration) bool {
+	length := pause.Length() - h.slowDrainTime(pause)
+	if h.Excuses(exempt.OrderedFailover, length <= steadyPause) {
+		return true
+	}
+	return length <= allowed && (h.excusesDelay(faults) || h.Excuses(exempt.BusyRun, h.busy))
+}
+
+func (h *serviceHistory) excusesFailure(faults []driver.Fault, t *serviceTrack, f serviceFailure) bool {
+	isTimeout := f.Length() >= min(t.timeout, steadyPause) // the default timeout of a node is longer than steadyPause
+	return (isTimeout && h.excusesDelay(faults)) ||
+		h.Excuses(exempt.ShortTimeout, f.isReply && h.shortTimeout) ||
+		h.Excuses(exempt.OrderedFailover, !f.isReply && h.isClosedByFailover(f.node, f.Period)) ||
+		h.Excuses(exempt.BusyRun, h.busy)
+}
+
+// excusesDelay reports whether some fault delays requests for longer than it would in production.
+func (h *serviceHistory) excusesDelay(faults []driver.Fault) bool {
+	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
+	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
+	isThrottled := func(f driver.Fault) bool { return f.Distant && h.slowAtDistance }
+	return h.Excuses(exempt.ShortCuts, slices.ContainsFunc(faults, losesPackets)) ||
+		h.Excuses(exempt.DistantWithoutLanes, slices.ContainsFunc(faults, isThrottled))
 }
 
 // isSlowMastersHandover reports whether a failure is the close of a connection by a slow node that has just been the master.
@@ -195,16 +226,20 @@ func (t *serviceTrack) lastFailure(p driver.Period) string {
 
 func rounded(d time.Duration) time.Duration { return d.Round(time.Millisecond) }
 
-// checkBreaks requires a reason for each connection that a node has closed. A subscriber may also be disconnected after
-// two faults in quick succession, because their elections add up. After SENTINEL FAILOVER, the former master
-// disconnects its standalone clients. So does a master whose disk keeps stalling.
+// excusesBreak takes a connection that a healthy node has closed beside a healthy majority.
+func (h *serviceHistory) excusesBreak(b brokenConnection, recent driver.Period) bool {
+	return h.Excuses(exempt.UnformedCluster, b.at <= startTime) ||
+		h.Excuses(exempt.OrderedFailover, b.isStandalone && h.isClosedByFailover(b.node, driver.Period{From: b.at, To: b.at})) ||
+		h.Excuses(exempt.SlowMaster, b.isStandalone && h.faults.HasStallingDisk(b.node, b.at) && h.wasMaster(b.node, recent)) ||
+		h.Excuses(exempt.TwoElections, b.subscribes && h.faults.Beginnings(recent) > 1) ||
+		h.Excuses(exempt.ClosedInSilence, h.wasClosedInSilence(b))
+}
+
+// checkBreaks requires a reason for each connection that a node has closed.
 func (h *serviceHistory) checkBreaks() (violations []check.Violation) {
 	for _, b := range h.breaks {
 		recent := driver.Period{From: b.at - serviceTime, To: b.at}
-		isDeposed := h.isClosedByFailover(b.node, driver.Period{From: b.at, To: b.at}) ||
-			(h.faults.HasStallingDisk(b.node, b.at) && h.wasMaster(b.node, recent))
-		isExcused := (b.subscribes && h.faults.Beginnings(recent) > 1) || h.wasClosedInSilence(b) || (b.isStandalone && isDeposed)
-		if b.at > startTime && !isExcused && h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) {
+		if h.faults.LeaveHealthy(b.node, recent) && h.faults.KeepMajority(recent) && !h.excusesBreak(b, recent) {
 			violations = append(violations, driver.NewViolation(ConnectionsKept, b.at,
 				"%s closed the connection of %s, although that node and a majority were healthy", b.node, b.who))
 		}
@@ -235,16 +270,17 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 		}
 		explains := func(f failover) bool { return f.mayDepose(old.master, driver.Period{From: old.From, To: next.To}) }
 		if i := slices.IndexFunc(h.failovers[spent[next.sentinel]:], explains); i >= 0 {
+			h.Note(exempt.OrderedFailover)
 			spent[next.sentinel] += i + 1
 			continue
 		}
 		before, whole := driver.Period{From: old.From - serviceTime, To: old.To}, driver.Period{From: old.From - serviceTime, To: next.To}
-		if h.static { // no directory group records the master, so a Sentinel that restarts chooses again
-			before = whole
-		}
-		wereHealthy := len(h.faults.Of(old.sentinel, before)) == 0 && h.faults.LeaveHealthy(old.master, whole) &&
-			!h.faults.HasStallingDisk(old.master, next.To)
-		if old.From > startTime && wereHealthy && h.faults.KeepMajority(whole) {
+		switch {
+		case len(h.faults.Of(old.sentinel, before)) > 0 || !h.faults.LeaveHealthy(old.master, whole) || !h.faults.KeepMajority(whole):
+		case h.Excuses(exempt.UnformedCluster, old.From <= startTime):
+		case h.Excuses(exempt.StaticMaster, h.static && len(h.faults.Of(old.sentinel, whole)) > 0):
+		case h.Excuses(exempt.SlowMaster, h.faults.HasStallingDisk(old.master, next.To)):
+		default:
 			violations = append(violations, driver.NewViolation(MasterKept, next.To,
 				"the Sentinel %s replaced the master %s with %s, although that master and a majority were healthy",
 				next.sentinel, old.master, next.master))
@@ -256,12 +292,14 @@ func (h *serviceHistory) checkMasters() (violations []check.Violation) {
 // checkFlapping requires that a node serves no application once it has been flapping for serviceTime.
 func (h *serviceHistory) checkFlapping() []check.Violation {
 	for _, f := range h.faults.List {
-		if f.FlapTime < noticedCutTime || !h.faults.KeepMajority(f.Period) {
+		if f.FlapTime == 0 || !h.faults.KeepMajority(f.Period) {
 			continue
 		}
 		for _, t := range h.tracks {
 			for i, node := range t.servers {
-				if at := t.served[i]; node == f.Node && at > f.From+serviceTime && at < f.To {
+				at := t.served[i]
+				isLate := node == f.Node && at > f.From+serviceTime && at < f.To
+				if isLate && !h.Excuses(exempt.ShortCuts, f.FlapTime < noticedCutTime) {
 					return []check.Violation{driver.NewViolation(FlappingNodesLeft, at,
 						"%s was using %s, whose links had been flapping for %v", t.name, node, rounded(at-f.From))}
 				}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -83,7 +84,7 @@ func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
 			changes := recent.Contains(one.From) || recent.Contains(one.To)
 			return isUnsteady || (changes && one.Effect != driver.Election)
 		}
-		if f.ignored && !slices.ContainsFunc(h.faults.During(recent), interferes) {
+		if f.ignored && !h.Excuses(exempt.FailoverNearFault, slices.ContainsFunc(h.faults.During(recent), interferes)) {
 			violations = append(violations, driver.NewViolation(FailoversObeyed, f.To,
 				"%s accepted SENTINEL FAILOVER, but still names the same master", f.sentinel))
 		}

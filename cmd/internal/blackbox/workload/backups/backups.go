@@ -17,6 +17,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/backups/rdbfile"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -101,7 +102,7 @@ func (b *bank) takeLastBackups(c *driver.Client) {
 			continue
 		}
 		copier := c.NewClient(driver.Options{Steady: true, Protocol: 2, Address: func() string { return node.Address }})
-		if !c.Eventually(func() bool { return b.takeBackup(copier, false) || copier.Failures > 0 }) {
+		if !c.Eventually(func() bool { return b.takeBackup(copier, false) || c.Excuses(exempt.StoppedNode, copier.Failures > 0) }) {
 			c.Failf(BackupsSucceed, "%s delivers no backup, although the cluster is healed", node.Address)
 		}
 	}
@@ -139,17 +140,23 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 	if !c.Transmit(driver.Encode([]driver.Command{driver.Read("SYNC")})) {
 		return false
 	}
-	patience := c.Patience(copyTime(c.Conditions))
+	due, patience := c.Now()+c.Patience(0), c.Patience(c.Conditions.SnapshotTime(maxTransfers))
 	if impatient {
 		patience = time.Duration(c.Rand.Int64N(int64(abandonWithin)))
 	}
 	var file []byte
 	var refusal string
 	var err error
+	endedBefore := b.ended
+	b.begun++
 	c.Wait(func() {
 		_ = c.Conn.SetReadDeadline(time.Now().Add(patience)) // a closed connection fails the read as well
 		file, refusal, err = receiveBackup(c.In)
 	})
+	b.ended++
+	if delay := c.Now() - due; err == nil && delay > 0 && !excusesDelay(c, delay, b.begun > endedBefore+1) {
+		c.Failf(BackupsSucceed, "%s took %v to answer SYNC", c.ConnectedTo, c.Now()-call.Began)
+	}
 	switch {
 	case err != nil:
 		if !impatient && errors.Is(err, os.ErrDeadlineExceeded) {
@@ -158,14 +165,15 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 		return false
 	case refusal != "":
 		call.Error = driver.ErrorCode(reply.Value{Text: []byte(refusal)})
-		hitByFault := c.Conditions.FailingFiles && strings.Contains(refusal, spoolFile)
-		if !hitByFault && !isBackupRefusal(refusal, c.Now()-call.Began) {
+		beganInFaults := c.HealedAt == 0 || call.Began < c.HealedAt
+		hitByFault := c.Conditions.FailingFiles && beganInFaults && strings.Contains(refusal, spoolFile)
+		if !isBackupRefusal(refusal, c.Now()-call.Began) && !c.Excuses(exempt.FailingSpoolFiles, hitByFault) {
 			c.Failf(BackupsSucceed, "SYNC returned %s", driver.Shorten(refusal))
 		}
 		if strings.Contains(refusal, busyWithBackup) {
 			b.busyNodes = append(b.busyNodes, c.ConnectedTo)
 		}
-		return strings.Contains(refusal, noMemoryForBackup)
+		return c.Excuses(exempt.NoMemoryForBackup, strings.Contains(refusal, noMemoryForBackup))
 	}
 	call.Outcome, call.Error = driver.Succeeded, ""
 	c.Report.Succeeded[call.Command]++
@@ -173,19 +181,21 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 	return true
 }
 
-// copyTime returns the extra time that a backup may take if snapshots travel in small pieces or at a low rate. A backup
-// has no time limit while it makes progress (docs/backup-reference.md), and the workloads store a few hundred KiB.
-func copyTime(conditions driver.Conditions) (extra time.Duration) {
-	const dataBytes, timePerPiece = 512 << 10, 50 * time.Millisecond
-	// Long values add to the data, and two backups and the snapshot for a replica can share the leader's rate.
-	const sharedBytes = 3 * (2 << 20)
-	if conditions.SnapshotPieceBytes > 0 {
-		extra += time.Duration(dataBytes/conditions.SnapshotPieceBytes) * timePerPiece
+// maxTransfers is how many transfers can share a leader's snapshot rate: two backups, and the snapshot for a replica.
+const maxTransfers = 3
+
+// excusesDelay reports whether a backup may have exceeded the usual patience by so much. A backup has no time limit while it makes
+// progress (docs/backup-reference.md).
+func excusesDelay(c *driver.Client, delay time.Duration, overlapped bool) bool {
+	transfers := 1
+	if overlapped {
+		transfers++
 	}
-	if conditions.SnapshotRate > 0 {
-		extra += time.Duration(sharedBytes/conditions.SnapshotRate) * time.Second
+	if !c.Conditions.Calm {
+		transfers++
 	}
-	return extra
+	return c.Excuses(exempt.SlowSnapshots, delay <= c.Conditions.SnapshotTime(1)) ||
+		c.Excuses(exempt.SharedSnapshotRate, delay <= c.Conditions.SnapshotTime(transfers))
 }
 
 // receiveBackup reads the answer to SYNC. Empty lines keep the connection alive until a file or an error follows.

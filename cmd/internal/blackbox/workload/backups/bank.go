@@ -18,6 +18,7 @@ type bank struct {
 	journals      []string // lists of unique lines; the first is the ledger
 	waiting, done string   // lists of jobs
 	busyNodes     []string // the nodes that refused a backup because they were sending another
+	begun, ended  int      // the numbers of requests for a backup
 }
 
 const (

@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/caches/coherence"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // caches is the state of the workload. Writers change fresh keys a few times each. Before a change they offer the keys
@@ -74,7 +75,7 @@ func (t *cacheType) addTo(c *driver.Client, key string) driver.Command {
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
-	s := &caches{history: coherence.History{Final: map[string]string{}, Calm: w.Conditions.Calm}, finished: make(chan struct{})}
+	s := &caches{history: coherence.History{Final: map[string]string{}, Tally: w.Tally}, finished: make(chan struct{})}
 	s.eagerness = driver.Pick(w.Rand, []float64{1, 1, 1, 0.15})
 	for range 3 + w.Rand.IntN(2) {
 		s.spawnTracker(w, false)
@@ -97,6 +98,7 @@ func Run(w *driver.Workload) {
 	})
 	w.Join()
 	s.recordExpiries()
+	s.history.Calm = w.CalmPeriods()
 	w.Fail(coherence.Check(&s.history)...)
 	invalidated := func(c *coherence.Cache) bool { return len(c.Invalidations) > 0 }
 	w.Require(slices.ContainsFunc(s.history.Caches, invalidated), "no invalidation was received")
@@ -208,8 +210,8 @@ func (s *caches) expire(c *driver.Client, pair cachePair) {
 	}
 	r := c.Send(c.DrawWay(), one)[0]
 	s.offer(c, pair)
-	if r.OK() && driver.Number(r.Value) == 1 && !c.Conditions.WrongClocks {
-		earliest, latest := r.Began+ttl-time.Millisecond, r.Ended+ttl+removalTime
+	earliest, latest := r.Began+ttl-time.Millisecond, r.Ended+ttl+removalTime
+	if r.OK() && driver.Number(r.Value) == 1 && !c.Excuses(exempt.WrongClocks, latest >= c.Conditions.RightClocksUntil()) {
 		change := coherence.Change{Key: key, Cause: "expiry", Began: earliest, Ended: latest, Expiry: true}
 		s.expiries = append(s.expiries, pendingExpiry{change, r.Began})
 	}
@@ -219,7 +221,7 @@ func (s *caches) expire(c *driver.Client, pair cachePair) {
 func (s *caches) recordExpiries() {
 	for _, e := range s.expiries {
 		cameFirst := func(flush driver.Period) bool { return flush.To > e.setAt && flush.From < e.Began }
-		if !slices.ContainsFunc(s.flushes, cameFirst) {
+		if !s.history.Excuses(exempt.FlushedBeforeExpiry, slices.ContainsFunc(s.flushes, cameFirst)) {
 			s.history.Changes = append(s.history.Changes, e.Change)
 		}
 	}

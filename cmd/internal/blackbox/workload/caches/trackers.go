@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/caches/coherence"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -159,7 +160,7 @@ func (t *tracker) start() bool {
 	t.cache, t.history.Caches = cache, append(t.history.Caches, cache)
 	results := t.Exchange(append(commands, driver.Read("CLIENT", "GETREDIR"))...)
 	for i, r := range results[:tracking] {
-		if t.target != nil && r.Outcome == driver.Rejected && !t.hasLostTarget(r) {
+		if t.target != nil && r.Outcome == driver.Rejected && !t.Excuses(exempt.LostRedirectTarget, t.hasLostTarget(r)) {
 			t.Failf(driver.ErrorsDocumented, "%s returned %s, but the command is valid", commands[i], driver.Show(r.Value))
 		}
 	}
@@ -232,7 +233,8 @@ func (t *tracker) misconfigure() {
 	one, info := driver.Pick(t.Rand, invalid).MayFail(), driver.Read("CLIENT", "TRACKINGINFO")
 	results := t.Exchange(info, one, info)
 	before, after := driver.Show(results[0].Value), driver.Show(results[2].Value)
-	if results[0].OK() && results[2].OK() && (results[1].OK() || before != after) && !driver.Mentions(results[2].Value, "broken_redirect") {
+	hadEffect := results[0].OK() && results[2].OK() && (results[1].OK() || before != after)
+	if hadEffect && !t.Excuses(exempt.LostRedirectTarget, driver.Mentions(results[2].Value, "broken_redirect")) {
 		t.Failf(driver.RepliesAsDocumented, "the invalid command %s returned %s, and changed the tracking from %s to %s",
 			one, driver.Show(results[1].Value), before, after)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -58,11 +59,11 @@ func isSetup(line string) bool {
 	return slices.ContainsFunc([]string{"HELLO", "SELECT", "RESET", "CLIENT SET"}, begins)
 }
 
-func (d *dialogue) check() []check.Violation {
+func (d *dialogue) check(tally *exempt.Tally) []check.Violation {
 	for i, r := range d.replies {
 		want := d.expected[i]
-		if r.refused && !isSetup(want.line) {
-			return nil // the model does not know that this may have aborted a transaction
+		if tally.Excuses(exempt.RefusalInDialogue, r.refused && !isSetup(want.line)) {
+			return nil
 		}
 		if matchesPattern(r.text, want.pattern) {
 			continue

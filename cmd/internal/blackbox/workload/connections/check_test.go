@@ -35,7 +35,7 @@ func TestDialogues(t *testing.T) {
 			for text := range strings.SplitSeq(test.replies, "; ") {
 				d.replies = append(d.replies, heardReply{text: text, refused: text == "-CLUSTERDOWN"})
 			}
-			drivertest.ExpectOnly(t, test.want, d.check())
+			drivertest.ExpectOnly(t, test.want, d.check(nil))
 		})
 	}
 }

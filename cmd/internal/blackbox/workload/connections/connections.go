@@ -36,7 +36,7 @@ func Run(w *driver.Workload) {
 	w.Join()
 	answered := false
 	for _, d := range append(history, o.seen) {
-		w.Fail(d.check()...)
+		w.Fail(d.check(w.Tally)...)
 		answered = answered || len(d.replies) > 0
 	}
 	w.Require(answered, "no command was answered")

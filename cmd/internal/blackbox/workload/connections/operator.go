@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // An operator is a client that inspects and reconfigures nodes. For each inspection, the operator connects first, and
@@ -178,7 +179,10 @@ func (o *operator) scripts() {
 	hash := string(loaded.Text)
 	o.Disconnect()
 	found := o.Pipeline(driver.Read("SCRIPT", "EXISTS", hash), driver.Read("EVALSHA_RO", hash, 0).MayFail())
-	if mayBeDropped := o.flushPending || o.Conditions.VolumeBytes > 0; !mayBeDropped && found[0].OK() && found[1].Outcome != driver.Refused {
+	isAnswered := found[0].OK() && found[1].Outcome != driver.Refused
+	isMissing := driver.Spell(found[0].Value) == "*[:0]" || driver.ErrorCode(found[1].Value) == "NOSCRIPT"
+	mayBeDropped := o.flushPending || o.Conditions.VolumeBytes > 0
+	if isAnswered && !o.Excuses(exempt.DroppedScripts, isMissing && mayBeDropped) {
 		o.note("a script that was loaded", driver.Spell(found[0].Value)+" "+driver.Spell(found[1].Value), "*[:1] $"+o.label)
 	}
 	if o.Conn == nil {

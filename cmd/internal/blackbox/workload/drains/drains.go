@@ -4,8 +4,11 @@ package drains
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // DrainsComplete requires that a script removes a whole queue, and that a script which only deletes its own keys is undone.
@@ -57,7 +60,7 @@ return {redis.call('LLEN', queue), present}`
 // Run runs the workload and checks its replies.
 func Run(w *driver.Workload) {
 	const cycles = 3
-	var refusals []string // the queues whose drain has run out of steps
+	var refusals []refusal
 	drained := 0
 	w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) {
 		for cycle := 0; (cycle < cycles || drained+len(refusals) == 0) && c.Working(); cycle++ {
@@ -67,17 +70,57 @@ func Run(w *driver.Workload) {
 			case r.OK():
 				drained++
 			case ranOutOfSteps(r):
-				refusals = append(refusals, queue)
+				refusals = append(refusals, refusal{driver.Period{From: r.Began, To: r.Ended}, queue})
 			}
 		}
 	})
 	w.Join()
-	for _, queue := range refusals {
-		if w.KeyMoves == nil || len(w.KeyMoves(queue)) == 0 { // a script across partitions earns no steps
-			w.Failf(DrainsComplete, "the script that drains %s has run out of steps, although its keys have never moved", queue)
+	for _, r := range refusals {
+		if !w.Excuses(exempt.SplitQueue, wasSplit(movesOf(w, r.queue), r.Period)) {
+			w.Failf(DrainsComplete, "the script that drains %s has run out of steps, although its keys were in one partition", r.queue)
 		}
 	}
 	w.Require(drained > 0, "no queue was drained")
+}
+
+// A refusal is a drain that has run out of steps.
+type refusal struct {
+	driver.Period
+	queue string
+}
+
+// movesOf returns, for each key of a queue, the times at which it has moved to another partition.
+func movesOf(w *driver.Workload, queue string) (moves [][]time.Duration) {
+	if w.KeyMoves == nil {
+		return nil
+	}
+	keys := []string{queue, queue + ":field"}
+	for id := range jobs {
+		keys = append(keys, fmt.Sprint(queue, ":", id+1))
+	}
+	for _, key := range keys {
+		var times []time.Duration
+		for _, at := range w.KeyMoves(key) {
+			times = append(times, at.Sub(w.Start))
+		}
+		moves = append(moves, times)
+	}
+	return moves
+}
+
+// wasSplit reports whether, at some time in a period, a move had taken only some of the keys.
+func wasSplit(moves [][]time.Duration, p driver.Period) bool {
+	const inaccuracy = 100 * time.Millisecond
+	for _, times := range moves {
+		for _, others := range moves {
+			before, _ := slices.BinarySearch(times, p.From-inaccuracy)
+			after, _ := slices.BinarySearch(others, p.To+inaccuracy)
+			if before < after && !slices.Equal(times, others) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // ranOutOfSteps reports whether a script's steps have ended, in its own code or in one of its commands.

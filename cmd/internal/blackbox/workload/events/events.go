@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -88,7 +89,7 @@ func Run(w *driver.Workload) {
 func (e *events) write(c *driver.Client) {
 	for c.TakePause() {
 		life, w := driver.Pick(c.Rand, eventLives), c.DrawWay()
-		if (life.blocks && w == driver.Scripted) || (life.expires && c.Conditions.WrongClocks) {
+		if (life.blocks && w == driver.Scripted) || c.Excuses(exempt.WrongClocks, life.expires && c.Conditions.WrongClocks) {
 			continue
 		}
 		e.keys++
@@ -101,7 +102,8 @@ func (e *events) write(c *driver.Client) {
 		results := c.Send(w, commands...)
 		outcome := results[0].Outcome
 		if !w.Atomic() && slices.ContainsFunc(results, func(r driver.Result) bool { return r.Outcome != outcome || r.Outcome == driver.Unknown }) {
-			continue // the events depend on which commands have run
+			c.Note(exempt.MixedOutcomes)
+			continue
 		}
 		for i, classified := range []string{life.ofA, life.ofB} {
 			e.expect(keys[i], classified, driver.Timing{Outcome: outcome, Began: began, Ended: c.Now()})

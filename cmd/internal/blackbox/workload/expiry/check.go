@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -46,7 +47,7 @@ type expirySighting struct {
 	ttl       time.Duration // negative for none
 }
 
-func (h *expiryHistory) check(wrongClocks bool) (violations []check.Violation) {
+func (h *expiryHistory) check(rightClocksUntil time.Duration, tally *exempt.Tally) (violations []check.Violation) {
 	for _, s := range h.sightings {
 		for _, earlier := range h.sightings {
 			if s.present && !earlier.present && !s.inSession && !earlier.inSession && earlier.Precedes(s.Timing) {
@@ -56,8 +57,8 @@ func (h *expiryHistory) check(wrongClocks bool) (violations []check.Violation) {
 		}
 	}
 	for _, s := range h.sightings {
-		if problem := h.problemOf(s); problem != "" && !wrongClocks {
-			d := h.deadlineFor(s)
+		problem, d := h.problemOf(s), h.deadlineFor(s)
+		if problem != "" && !tally.Excuses(exempt.WrongClocks, s.Ended >= rightClocksUntil && d.earliest != never) {
 			return []check.Violation{driver.NewViolation(ExpiryIsPunctual, s.Ended,
 				"%s, which began at %v, found %s %s; its deadline was between %v and %v", s.text, s.Began, h.key, problem, d.earliest, d.latest)}
 		}

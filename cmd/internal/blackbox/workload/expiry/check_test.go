@@ -50,9 +50,18 @@ func TestExpiryHistories(t *testing.T) {
 				deadline: expiryDeadline{100 * ms, 110 * ms}, sightings: test.sightings,
 				extension: drivertest.During(50, 51, test.extension), extended: expiryDeadline{200 * ms, 200 * ms},
 			}
-			drivertest.ExpectOnly(t, test.want, h.check(test.wrongClocks))
+			drivertest.ExpectOnly(t, test.want, h.check(driver.Conditions{WrongClocks: test.wrongClocks}.RightClocksUntil(), nil))
 		})
 	}
+}
+
+func TestWrongClocksExcuseOnlyLaterDeadlines(t *testing.T) {
+	const ms = time.Millisecond
+	h := &expiryHistory{deadline: expiryDeadline{100 * ms, 110 * ms}, sightings: []expirySighting{{Timing: drivertest.During(60, 61, driver.Succeeded)}}}
+	drivertest.ExpectOnly(t, "", h.check(55*ms, nil))
+	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(65*ms, nil))
+	h.extension, h.extended = drivertest.During(50, 51, driver.Succeeded), expiryDeadline{never, never}
+	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(0, nil))
 }
 
 func TestSessionMaySeeKeyBeforeItsTTL(t *testing.T) {
@@ -60,6 +69,6 @@ func TestSessionMaySeeKeyBeforeItsTTL(t *testing.T) {
 	for ttl, want := range map[time.Duration]string{-time.Millisecond: "", time.Millisecond: ExpiryIsPunctual} {
 		late.ttl = ttl
 		h := &expiryHistory{createdInSteps: true, sightings: []expirySighting{late}}
-		drivertest.ExpectOnly(t, want, h.check(false))
+		drivertest.ExpectOnly(t, want, h.check(driver.Endless, nil))
 	}
 }

@@ -306,7 +306,7 @@ func (e *expiry) checkAll(c *driver.Client) {
 		for i, s := range subjects {
 			present := probes[i].record(c, results[i], i)
 			seenBoth = seenBoth || (!present && s.sightings[0].present)
-			c.Fail(s.check(c.Conditions.WrongClocks)...)
+			c.Fail(s.check(c.Conditions.RightClocksUntil(), c.Tally)...)
 		}
 	}
 	c.Require(seenBoth, "nothing was seen both before and after its deadline")

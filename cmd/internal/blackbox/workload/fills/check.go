@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -23,8 +24,9 @@ const fullnessDelay = time.Second
 
 // A fillHistory holds what one client has done, one command after the other.
 type fillHistory struct {
-	memoryBytes int
-	keys        []*fillKey // in the order of their writes
+	*exempt.Tally
+	memoryBytes, extraBytes int        // as in [driver.Conditions]
+	keys                    []*fillKey // in the order of their writes
 }
 
 // A fillKey is a key that is written once.
@@ -60,10 +62,11 @@ func (h *fillHistory) check() (violations []check.Violation) {
 				held += earlier.bytes
 			}
 		}
-		if key.write.OK() && h.memoryBytes > 0 && held > h.memoryBytes {
+		isOver := key.write.OK() && h.memoryBytes > 0 && held > h.memoryBytes
+		if isOver && !h.Excuses(exempt.LargeNodes, held <= h.memoryBytes+h.extraBytes) {
 			violations = append(violations, driver.NewViolation(MemoryLimitHolds, key.write.Ended,
 				"%s created %s, although its partition had held %d bytes for %v and the limit is %d",
-				key.kind, key.name, held, fullnessDelay, h.memoryBytes))
+				key.kind, key.name, held, fullnessDelay, h.memoryBytes+h.extraBytes))
 		}
 	}
 	return violations

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // fills is the state of the workload. Every write creates a new key.
@@ -25,7 +26,7 @@ type fills struct {
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	f := &fills{capacity: cmp.Or(w.Conditions.MemoryBytes, w.Conditions.VolumeBytes)}
-	f.history.memoryBytes = w.Conditions.MemoryBytes + w.Conditions.ExtraMemoryBytes
+	f.history = fillHistory{Tally: w.Tally, memoryBytes: w.Conditions.MemoryBytes, extraBytes: w.Conditions.ExtraMemoryBytes}
 	w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) {
 		f.Client = c
 		for f.capacity > 0 && f.Working() {
@@ -189,7 +190,7 @@ func (f *fills) free(key *fillKey) {
 	ways := []driver.Way{driver.Plain, driver.Transaction}
 	// An exhausted disk rejects all scripts that may write. A full store also rejects a script that travels in pieces,
 	// because it could need more memory (docs/operations.md).
-	if f.Conditions.VolumeBytes == 0 && f.Conditions.LargeBytes > 4*len(driver.GroupScript) {
+	if !f.Excuses(exempt.PartialRefusals, f.Conditions.VolumeBytes > 0 || f.Conditions.LargeBytes <= 4*len(driver.GroupScript)) {
 		ways = append(ways, driver.Scripted)
 	}
 	names := []string{"DEL", "UNLINK"}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // A request is a command together with its meaning.
@@ -42,7 +43,7 @@ var libraryStart = regexp.MustCompile(`name=library(\d)\nlocal version, calls = 
 // newText returns the next version of a library. Some texts are so long that they travel in pieces.
 func (c *client) newText(library int) (text string, versions state) {
 	padding := 0
-	if c.Conditions.LargeBytes < driver.CheapLargeBytes && !c.Conditions.LimitsSpace() && c.Rand.IntN(8) == 0 {
+	if c.Conditions.LargeBytes < driver.CheapLargeBytes && !c.SavesSpace() && c.Rand.IntN(8) == 0 {
 		padding = c.Conditions.LargeBytes
 	}
 	versions[library] = len(c.texts) + 1
@@ -90,7 +91,7 @@ func probeKey(i int) string { return fmt.Sprint(i, ":function") }
 // createProbeKeys creates most of these keys. A call that declares a missing key advances its session anyway, which would hide a
 // session that ignores the libraries that it has seen.
 func createProbeKeys(c *driver.Client) {
-	for i := 0; i < probeKeys*3/4 && !c.Conditions.LimitsSpace() && c.Working(); i++ {
+	for i := 0; i < probeKeys*3/4 && !c.SavesSpace() && c.Working(); i++ {
 		c.Do(driver.Write("SET", probeKey(i), 1))
 	}
 }
@@ -133,6 +134,7 @@ func (c *client) drawChange() request {
 	case n == 0:
 		return newRequest(driver.Write("FUNCTION", "FLUSH"), step{action: reset}, "")
 	case n < 3:
+		c.Note(exempt.RepeatedLibraryChange)
 		return newRequest(driver.Write("FUNCTION", "DELETE", fmt.Sprint("library", library)), step{action: remove, library: library}, "Library not found")
 	case n < 6 && len(c.payloads) > 0:
 		payload := driver.Pick(c.Rand, c.payloads)
@@ -145,6 +147,7 @@ func (c *client) drawChange() request {
 	}
 	var loaded source
 	if len(c.texts) > 0 && c.Rand.IntN(4) == 0 { // probably the text that the cluster has
+		c.Note(exempt.RepeatedLibraryChange)
 		loaded = c.texts[len(c.texts)-1]
 	} else {
 		loaded.text, loaded.versions = c.newText(library)

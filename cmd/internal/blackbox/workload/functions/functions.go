@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users/permission"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // CallsForgetVariables requires that no library variable survives a call.
@@ -61,7 +62,7 @@ func (f *functions) run(w *driver.Workload) {
 	w.Spawn(driver.Options{}, createProbeKeys)
 	f.spawn(w, driver.Options{}, (*client).keepCalling)
 	f.spawn(w, driver.Options{ReplicaPort: true}, (*client).keepCalling)
-	if !w.Conditions.Static {
+	if !w.Excuses(exempt.StaticSkip, w.Conditions.Static) {
 		f.spawn(w, driver.Options{}, (*client).callAsUser)
 	}
 	w.Join()
@@ -71,7 +72,7 @@ func (f *functions) run(w *driver.Workload) {
 	violations, decided := checkOrder(f.history)
 	w.Fail(violations...)
 	w.Fail(listappend.Check(f.lists.History)...)
-	w.Require(decided, "the search for an order took too long")
+	w.Require(!w.Excuses(exempt.ManyUnknownWrites, !decided), "the search for an order took too long")
 	foundFunction := func(g group) bool {
 		return slices.ContainsFunc(g.steps, func(s step) bool { return s.action == call && s.number > 0 })
 	}
@@ -123,7 +124,7 @@ func (c *client) administer() {
 		var requests []request
 		for range 1 + c.Rand.IntN(3) {
 			switch n := c.Rand.IntN(8); {
-			case n < 3 && c.unknown < maxUnknownChanges:
+			case n < 3 && !c.Excuses(exempt.ManyUnknownWrites, c.unknown >= maxUnknownChanges):
 				requests = append(requests, c.drawChange())
 			case n < 5 && !w.Atomic(): // a transaction's inspections show the libraries after the transaction
 				requests = append(requests, c.drawInspection())
@@ -186,7 +187,7 @@ func (c *client) callAsUser() {
 	for exists := false; !exists && c.TakePause(); {
 		r := c.Do(create.MayFail())
 		exists = r.OK()
-		if r.Outcome == driver.Rejected && !driver.Mentions(r.Value, "the change is committed") { // some node lacks the user
+		if r.Outcome == driver.Rejected && !c.Excuses(exempt.CommittedUserChange, driver.Mentions(r.Value, "the change is committed")) {
 			c.Judge(create, r.Value)
 		}
 	}

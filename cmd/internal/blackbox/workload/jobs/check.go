@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -18,6 +19,7 @@ const (
 
 // history is what the clients have seen.
 type history struct {
+	*exempt.Tally
 	queues     []string
 	jobs       map[string]*job
 	pushed     []*job // the jobs whose pushes were acknowledged
@@ -86,13 +88,13 @@ func (j *job) lost() check.Violation {
 func (h *history) check(faults driver.Faults, c driver.Conditions) (violations []check.Violation) {
 	for _, j := range h.pushed {
 		for _, absence := range j.absences {
-			if !c.WrongClocks && h.isTooLong(j.queue, absence, faults) {
+			if h.isTooLong(j.queue, absence, faults) && !h.Excuses(exempt.WrongClocks, absence.To >= c.RightClocksUntil()) {
 				violations = append(violations, driver.NewViolation(check.JobsKept, absence.To,
 					"job %s was neither received nor queued for %v, although a healthy majority existed", j.name, absence.Length()))
 			}
 		}
 		for _, d := range j.deliveries {
-			if j.wasSeenAfter(d) && (c.Planned || !d.isNear(faults)) {
+			if j.wasSeenAfter(d) && (c.Planned || !h.Excuses(exempt.JobNearFault, d.isNear(faults))) {
 				violations = append(violations, driver.NewViolation(check.JobsNotRepeated, d.To,
 					"job %s was received from %s, and returned to its queue although no fault was near", j.name, d.address))
 			}
@@ -108,13 +110,14 @@ func (h *history) isTooLong(queue string, absence driver.Period, faults driver.F
 	for due := absence.From + returnLimit; due < absence.To; {
 		whole, later := driver.Period{From: absence.From, To: due}, driver.Period{From: absence.From + aftermath, To: due}
 		changes := func(f driver.Fault) bool { return later.Contains(f.From) || later.Contains(f.To) }
-		if !faults.KeepMajority(whole) || slices.ContainsFunc(faults.List, changes) {
+		if h.Excuses(exempt.JobLostAgain, !faults.KeepMajority(whole) || slices.ContainsFunc(faults.List, changes)) {
 			return false
 		}
 		taken, last := h.lostPops(queue, later)
 		if taken < h.countAbsent(queue, whole) || last+returnLimit <= due {
 			return true
 		}
+		h.Note(exempt.JobLostAgain)
 		due = last + returnLimit
 	}
 	return false

@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
@@ -37,7 +38,7 @@ func Run(w *driver.Workload) {
 		w.Failf(driver.ServiceResumes, "redelivery could not be turned on")
 		return
 	}
-	h := &history{queues: w.Keys(2), jobs: map[string]*job{}}
+	h := &history{Tally: w.Tally, queues: w.Keys(2), jobs: map[string]*job{}}
 	for range producers {
 		w.Spawn(driver.Options{}, h.produce)
 	}
@@ -47,16 +48,14 @@ func Run(w *driver.Workload) {
 	if w.Conditions.Simulated && w.Rand.IntN(2) == 0 {
 		w.Spawn(driver.Options{Steady: true}, h.leave)
 	}
-	if c := w.Conditions; c.Simulated && !c.OldLevel && c.MemoryBytes+c.VolumeBytes == 0 {
+	if w.Conditions.Simulated && !w.Excuses(exempt.OldLevelSkip, w.Conditions.OldLevel) && !w.SavesSpace() {
 		w.Spawn(driver.Options{Steady: true, Direct: true}, h.readSlowly)
 	}
 	w.Spawn(driver.Options{Steady: true}, h.watch)
 	w.Join()
 	w.Spawn(driver.Options{Steady: true, Direct: true}, h.awaitReturns)
 	w.Join()
-	if w.Faults != nil {
-		w.Fail(h.check(w.Faults(), w.Conditions)...)
-	}
+	w.Fail(h.check(w.InjectedFaults(), w.Conditions)...)
 	w.Require(h.received > 0, "no worker received a job")
 }
 

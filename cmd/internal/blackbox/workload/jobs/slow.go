@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -34,7 +35,8 @@ func (h *history) readSlowly(c *driver.Client) {
 		}
 	}
 	d.To = c.Now()
-	if r := c.Do(driver.Read("LINDEX", queue, 0)); r.OK() && len(r.Value.Text) > 0 && c.Faults != nil && !d.isNear(c.Faults()) {
+	r := c.Do(driver.Read("LINDEX", queue, 0))
+	if r.OK() && len(r.Value.Text) > 0 && !c.Excuses(exempt.JobNearFault, d.isNear(c.InjectedFaults())) {
 		c.Failf(check.JobsNotRepeated, "a job returned to its queue while its worker was steadily reading it for %v", d.Length())
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -58,7 +59,7 @@ func (k *keyspace) run(w *driver.Workload) {
 	w.Join()
 	violations, decided := checkKeyspace(k.history)
 	w.Fail(violations...)
-	w.Require(decided, "the search for an order took too long")
+	w.Require(!w.Excuses(exempt.ManyUnknownWrites, !decided), "the search for an order took too long")
 	w.Require(len(k.history) > k.unknown, "no command was answered")
 }
 
@@ -108,7 +109,7 @@ func (c *keyspaceClient) operate() {
 	db := c.current()
 	for n := 1 + c.Rand.IntN(5); len(steps) < n; {
 		step, one := c.drawStep(db, w)
-		if !one.ReadOnly && c.unknown >= maxUnknownGroups {
+		if !one.ReadOnly && c.Excuses(exempt.ManyUnknownWrites, c.unknown >= maxUnknownGroups) {
 			continue
 		}
 		if step.name == "SELECT" {

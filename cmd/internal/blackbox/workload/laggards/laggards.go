@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -88,7 +89,7 @@ func Run(base *driver.Workload) {
 		w.Spawn(w.options, w.work)
 	}
 	w.Join()
-	w.Fail(judge(w.steps, w.hogsAt)...)
+	w.Fail(w.judge()...)
 	w.Require(len(w.steps) > 0, "no job has run")
 }
 
@@ -205,11 +206,23 @@ func (w *workload) do(c *driver.Client, commands ...driver.Command) {
 	})
 }
 
-// judge checks the steps of the fast clients, given when the hogs have begun.
-func judge(steps []step, hogsAt time.Duration) (violations []check.Violation) {
+// hogsFillMemory reports whether the memory for commands is so small that the hogs exhaust it.
+func (w *workload) hogsFillMemory() bool { return w.Conditions.HasSmallThresholds() }
+
+// judge checks the steps of the fast clients.
+func (w *workload) judge() []check.Violation {
+	if !w.hogsFillMemory() {
+		return judge(w.steps, driver.Endless, w.Tally)
+	}
+	return judge(w.steps, w.hogsAt, w.Tally)
+}
+
+// judge checks steps, given from when the memory may be exhausted.
+func judge(steps []step, hogsAt time.Duration, tally *exempt.Tally) (violations []check.Violation) {
 	for _, s := range steps {
 		limit := usualTime
-		if s.period.To > hogsAt && s.period.From > hogsAt-usualTime {
+		meetsHogs := s.period.To > hogsAt && s.period.From > hogsAt-usualTime
+		if s.period.Length() > limit && tally.Excuses(exempt.MemoryHogs, meetsHogs) {
 			limit += hogs * (slowTime + slowTime/4)
 		}
 		problem := ""

@@ -23,7 +23,7 @@ func TestJudge(t *testing.T) {
 		{"a closed connection", step{period: taking(hogsAt, 0), lost: true}, LaggardsHarmNobody},
 	} {
 		got := ""
-		for _, v := range judge([]step{test.step}, hogsAt) {
+		for _, v := range judge([]step{test.step}, hogsAt, nil) {
 			got = v.Check
 		}
 		if got != test.want {
@@ -45,7 +45,7 @@ func TestJudgePause(t *testing.T) {
 		{"a gap under pressure", []string{"b"}, true, PausedClientsKept},
 	} {
 		p, got := pause{want: []string{"a", "b"}, got: test.got, underPressure: test.underPressure}, ""
-		for _, v := range p.judge("client", 0) {
+		for _, v := range p.judge("client", 0, nil) {
 			got = v.Check
 		}
 		if got != test.want {

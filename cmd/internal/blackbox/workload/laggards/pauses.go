@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -19,12 +20,12 @@ const PausedClientsKept = "paused-clients-kept"
 type pause struct {
 	name          string
 	length        time.Duration
-	underPressure bool     // it has lasted until the hogs were there
+	underPressure bool     // it has lasted until the hogs had exhausted the memory
 	want, got     []string // the replies and messages; got is shorter if the connection has ended
 }
 
 // judge checks the outcome of a client's pause.
-func (p pause) judge(client string, now time.Duration) []check.Violation {
+func (p pause) judge(client string, now time.Duration, tally *exempt.Tally) []check.Violation {
 	violation := func(format string, args ...any) []check.Violation {
 		return []check.Violation{driver.NewViolation(PausedClientsKept, now, "client %s has paused for %v %s, and %s",
 			client, p.length.Round(time.Second), p.name, fmt.Sprintf(format, args...))}
@@ -34,7 +35,7 @@ func (p pause) judge(client string, now time.Duration) []check.Violation {
 			return violation("reply %d is %s instead of %s", i+1, driver.Shorten(got), driver.Shorten(p.want[i]))
 		}
 	}
-	if len(p.got) < len(p.want) && !p.underPressure {
+	if len(p.got) < len(p.want) && !tally.Excuses(exempt.MemoryHogs, p.underPressure) {
 		return violation("only %d of %d replies have arrived, although nobody needed memory", len(p.got), len(p.want))
 	}
 	return nil
@@ -57,8 +58,9 @@ func (w *workload) startPausers() {
 // pauseAndContinue sleeps until shortly before the hogs begin, or until they have gone. It then calls resume, and checks the replies.
 func (w *workload) pauseAndContinue(c *driver.Client, name string, resume func(), want ...string) {
 	const readingTime = 10 * time.Second
-	p := pause{name: name, length: w.hogsAt - readingTime - c.Now(), underPressure: c.Rand.IntN(3) == 0, want: want}
-	if p.underPressure {
+	p := pause{name: name, length: w.hogsAt - readingTime - c.Now(), want: want}
+	if c.Rand.IntN(3) == 0 {
+		p.underPressure = w.hogsFillMemory()
 		p.length += readingTime + crowdedTime + 2*slowTime
 	}
 	c.Sleep(p.length)
@@ -69,7 +71,7 @@ func (w *workload) pauseAndContinue(c *driver.Client, name string, resume func()
 		p.got = append(p.got, textOf(v))
 		return len(p.got) == len(p.want)
 	})
-	w.Fail(p.judge(c.Name, c.Now())...)
+	w.Fail(p.judge(c.Name, c.Now(), w.Tally)...)
 }
 
 // textOf returns the strings or the number of a reply.

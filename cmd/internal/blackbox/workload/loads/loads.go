@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -85,7 +86,7 @@ func loadKeys(c *driver.Client, prefix string) (checked int) {
 func storeLongValue(c *driver.Client, key string) bool {
 	const maxBytes = 40 << 10
 	bytes := c.Conditions.LargeBytes
-	if bytes == 0 || bytes > maxBytes || c.Conditions.LimitsSpace() || c.Conditions.UnreadBytes > 0 {
+	if bytes == 0 || bytes > maxBytes || c.SavesSpace() || c.Excuses(exempt.SmallData, c.Conditions.UnreadBytes > 0) {
 		return false
 	}
 	c.Do(driver.Write("SET", key, strings.Repeat("v", bytes)))

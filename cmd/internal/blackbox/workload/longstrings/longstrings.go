@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -51,12 +52,13 @@ func Run(w *driver.Workload) {
 	if roundTrip := w.Conditions.FarRoundTrip; roundTrip > 0 {
 		// A router fetches one piece per round trip, and a simulation may reduce the pieces to a kilobyte.
 		const maxReadTime = 10 * time.Second
+		w.Note(exempt.ShortStrings)
 		size = min(size, w.Conditions.LargeBytes/2*max(int(maxReadTime/roundTrip), 4))
 	}
 	if large := w.Conditions.LargeBytes; w.GoClient != nil && large < driver.CheapLargeBytes { // so that a download has several parts
 		size = max(size, 2*large)
 	}
-	if w.Conditions.LimitsSpace() {
+	if w.SavesSpace() {
 		size = 200
 	}
 	if part := w.Conditions.PartBytes; part > 0 {

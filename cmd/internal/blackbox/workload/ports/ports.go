@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // EveryPortServes requires that every node of a healed cluster serves on every port. Only one end of a link that is too slow
@@ -34,13 +35,10 @@ var ports = []port{
 
 // Check visits the ports of a healed cluster.
 func Check(w *driver.Workload) {
-	var faults driver.Faults
-	if w.Faults != nil {
-		w.Wait(func() { faults = w.Faults() })
-	}
+	faults := w.InjectedFaults()
 	for _, node := range w.Nodes() {
 		for _, p := range ports {
-			if address := p.address(node); address != "" && !slices.Contains(faults.Lost, node.Address) {
+			if address := p.address(node); address != "" && !w.Excuses(exempt.StoppedNode, slices.Contains(faults.Lost, node.Address)) {
 				o := driver.Options{Steady: true, Address: func() string { return address }}
 				w.Spawn(o, func(c *driver.Client) { p.await(c, node, faults.TooFar[node.Address]) })
 			}
@@ -56,7 +54,8 @@ func (p port) await(c *driver.Client, node driver.Node, tooFar []string) {
 	serves := c.Eventually(func() bool {
 		defer c.Disconnect()
 		err = p.probe(c)
-		return err == nil || !slices.Contains(c.Nodes(), node) || p.hasWithdrawn(c, err, tooFar)
+		return err == nil || c.Excuses(exempt.StoppedNode, !slices.Contains(c.Nodes(), node)) ||
+			c.Excuses(exempt.TooFar, p.hasWithdrawn(c, err, tooFar))
 	})
 	if !serves {
 		c.Failf(EveryPortServes, "the %s port of %s does not serve %v after the faults have ended: %v",
@@ -83,7 +82,7 @@ func useKeys(c *driver.Client) error {
 	const blockTime = 10 * time.Millisecond
 	key := func() string { return fmt.Sprint(c.Workload.Name, ":", c.Rand.Uint32()) }
 	commands := []driver.Command{driver.Write("DEL", key()), driver.Read("GET", key())}
-	if c.Conditions.AtNewestLevel() {
+	if !c.Excuses(exempt.OldLevelSkip, c.Conditions.OldLevel) {
 		commands = append(commands, driver.Write("BLPOP", key(), blockTime.Seconds()).Blocking(blockTime))
 	}
 	for _, command := range commands {

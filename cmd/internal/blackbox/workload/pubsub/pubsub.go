@@ -24,14 +24,15 @@ type pubsub struct {
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
-	history := delivery.History{Lists: map[string][]int{}, Calm: w.Conditions.Calm, SlowStart: w.Conditions.SlowStart}
-	p := &pubsub{lists: w.ShortKeys(3), history: history}
+	history := delivery.History{Lists: map[string][]int{}, SlowStart: w.Conditions.SlowStart, Tally: w.Tally}
+	names := w.ShortKeys(3)
+	p := &pubsub{lists: w.Padded(names), history: history}
 	// A shard channel has the same name as a channel, and may share its partition with a list.
-	for _, name := range p.lists[:1+w.Rand.IntN(3)] {
+	for _, name := range names[:1+w.Rand.IntN(3)] {
 		p.targets = append(p.targets, delivery.Topic{Kind: delivery.Channel, Name: name}, delivery.Topic{Kind: delivery.Shard, Name: name})
 	}
 	p.topics = slices.Clone(p.targets)
-	for _, pattern := range []string{"pubsub:*", "pubsub:*[12]", p.lists[0]} {
+	for _, pattern := range []string{"pubsub:*", "pubsub:*[12]", names[0]} {
 		p.topics = append(p.topics, delivery.Topic{Kind: delivery.Pattern, Name: pattern})
 	}
 	for range 2 + w.Rand.IntN(2) {
@@ -47,7 +48,7 @@ func Run(w *driver.Workload) {
 	w.Join()
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
 		if p.readLists(c) {
-			p.history.Moves = p.readMoves(c)
+			p.history.Moves, p.history.Calm = p.readMoves(c), c.CalmPeriods()
 			w.Fail(delivery.Check(&p.history)...)
 		}
 	})
@@ -92,7 +93,7 @@ func (p *pubsub) newPublication(c *driver.Client, lists []string, targets ...del
 	// store can be full.
 	for _, key := range lists {
 		at := c.Rand.IntN(len(one.steps) + 1)
-		if c.Conditions.LimitsSpace() {
+		if c.AvoidsPartialRefusals() {
 			at = 0
 		}
 		one.steps = slices.Insert(one.steps, at, driver.Write("RPUSH", key, one.Messages[0].ID))

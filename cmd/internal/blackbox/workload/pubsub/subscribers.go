@@ -9,6 +9,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/pubsub/delivery"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -129,7 +130,7 @@ func (s *subscriber) countOwnPatterns() {
 	results := s.Exchange(driver.Read("PUBSUB", "NUMPAT"), driver.Read("INFO", "stats"))
 	hasPattern := slices.ContainsFunc(s.active, func(one *delivery.Subscription) bool { return one.Kind == delivery.Pattern })
 	countsNone := (results[0].OK() && driver.Number(results[0].Value) == 0) || driver.Mentions(results[1].Value, "pubsub_patterns:0")
-	if hasPattern && countsNone && s.Conditions.Calm {
+	if hasPattern && countsNone && !s.Excuses(exempt.NearFaults, !s.Conditions.Calm) {
 		s.Failf(delivery.Counted, "%s subscribes to a pattern, but PUBSUB NUMPAT or INFO reported none", s.Name)
 	}
 }

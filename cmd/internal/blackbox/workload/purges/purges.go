@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // PurgesExact requires that mass expiry leaves exactly the other keys.
@@ -40,7 +41,7 @@ func Run(w *driver.Workload) {
 	checked := 0
 	for i, db := range w.Rand.Perm(databases)[:clients] {
 		count := manyKeys
-		if c := w.Conditions; i == 0 && c.SnapshotPieceBytes+c.SnapshotRate == 0 {
+		if i == 0 && !w.Excuses(exempt.SlowSnapshots, w.Conditions.SnapshotPieceBytes+w.Conditions.SnapshotRate > 0) {
 			count = veryManyKeys
 		}
 		var keys []string
@@ -80,9 +81,8 @@ func checkSurvivors(c *driver.Client, keys []string) bool {
 }
 
 func checkResults(c *driver.Client, keys []string, size, values, names driver.Result) {
-	// Like Redis, a single partition counts expired keys until it has removed them.
 	extra := int(driver.Number(size.Value)) - len(keys)
-	if size.OK() && (extra < 0 || (extra > 0 && c.Conditions.Sharded)) {
+	if size.OK() && (extra < 0 || (extra > 0 && !c.Excuses(exempt.UnremovedKeys, !c.Conditions.Sharded))) {
 		c.Failf(PurgesExact, "DBSIZE returned %s, but all except %d keys have expired", driver.Show(size.Value), len(keys))
 	}
 	if values.OK() && !slices.Equal(driver.Texts(values.Value), keys) {

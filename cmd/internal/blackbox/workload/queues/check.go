@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -20,14 +21,15 @@ const (
 
 // A queueHistory has all pushes and pops on a few queues. The last pops take everything that is left.
 type queueHistory struct {
+	*exempt.Tally
 	pushes []*queuePush
 	pops   []*queuePop
 	moved  []string // the final content of the list to which pops move elements
 	// crowded is set if commands wait on so many keys that the order of waiters is approximate.
 	crowded     bool
-	wrongClocks bool
-	calm        bool
-	slowStart   bool
+	conditions  driver.Conditions
+	calm        driver.Calm
+	keyMoves    map[string][]time.Duration // see [driver.Config.KeyMoves]
 	refusals    map[string][]driver.Period // see [driver.Config.Refusals]
 	waiterMoves map[string][]time.Duration // see [driver.Config.WaiterMoves]
 	healedAt    time.Duration
@@ -211,15 +213,22 @@ func (c *queueCheck) shouldHaveTaken(pop *queuePop, push *queuePush) bool {
 // checkEnd requires a reason for the way in which a wait has ended.
 func (c *queueCheck) checkEnd(pop *queuePop) {
 	unblocked := pop.Unblock.MayHaveRun() && pop.Unblock.Began < pop.Ended
-	timedOut := pop.timeout > 0 && (c.wrongClocks || pop.Ended-pop.Began >= pop.timeout || c.wasDrained(pop))
 	switch {
 	case pop.Outcome == driver.Rejected && !(unblocked && pop.UnblockWithError):
 		c.failf(driver.WaitsEnd, pop.Ended, "%s was unblocked with an error that nobody had asked for", pop.text)
-	case pop.OK() && len(pop.taken) == 0 && !timedOut && !(unblocked && !pop.UnblockWithError):
+	case pop.OK() && len(pop.taken) == 0 && !(unblocked && !pop.UnblockWithError) && !c.mayTimeOut(pop):
 		c.failf(driver.WaitsEnd, pop.Ended, "%s timed out after %v", pop.text, pop.Ended-pop.Began)
 	case len(pop.taken) > 0 && c.releasedInTime(pop):
 		c.failf(driver.WaitsEnd, pop.Ended, "%s returned %v, which was pushed after its wait had been ended", pop.text, pop.taken)
 	}
+}
+
+func (c *queueCheck) mayTimeOut(pop *queuePop) bool {
+	if pop.timeout == 0 {
+		return false
+	}
+	return pop.Ended-pop.Began >= pop.timeout || c.Excuses(exempt.DrainedPop, c.wasDrained(pop)) ||
+		c.Excuses(exempt.WrongClocks, pop.Ended >= c.conditions.RightClocksUntil())
 }
 
 // wasDrained reports whether a stopping node may have let a pop time out early. The rule is in the section "Draining clients" of
@@ -249,14 +258,8 @@ const strictOrderTime = 400 * time.Millisecond
 
 // checkOvertaken requires that no client that blocked after first was served while first was still waiting.
 func (c *queueCheck) checkOvertaken(first *queuePop) {
-	if first.ParkedAt == 0 || c.crowded || (first.Outcome != driver.Succeeded && first.Outcome != driver.Rejected) {
+	if first.ParkedAt == 0 || (first.Outcome != driver.Succeeded && first.Outcome != driver.Rejected) {
 		return
-	}
-	// The order across a move is best effort (docs/partitions.md).
-	for _, key := range first.keys {
-		if slices.ContainsFunc(c.waiterMoves[key], func(at time.Duration) bool { return first.Began < at && at < first.Ended }) {
-			return
-		}
 	}
 	waitedUntil := first.Unblock.Began
 	if len(first.taken) > 0 {
@@ -265,21 +268,34 @@ func (c *queueCheck) checkOvertaken(first *queuePop) {
 			waitedUntil = min(waitedUntil, first.Unblock.Began)
 		}
 	}
-	if !c.calm {
-		waitedUntil = min(waitedUntil, first.Began+strictOrderTime)
-	}
 	for _, pop := range c.pops {
 		if len(pop.taken) == 0 || pop.Began < first.ParkedAt || pop.Ended > waitedUntil {
 			continue
 		}
-		// A leader skips the clients of a node that seems to have exited (docs/redis.md, "Blocking").
-		duringWait := func(p driver.Period) bool { return p.From < pop.Ended && first.Began < p.To }
-		if slices.ContainsFunc(c.refusals[first.address], duringWait) {
-			continue
-		}
 		item := pop.taken[0]
-		if pop.ParkedAt > 0 && pop.ParkedAt < c.pushOf[item].Began && slices.Contains(first.keys, item.key) {
+		overtakes := pop.ParkedAt > 0 && pop.ParkedAt < c.pushOf[item].Began && slices.Contains(first.keys, item.key)
+		if overtakes && !c.mayBeOvertaken(first, pop.Ended) {
 			c.failf(WaitersServedInOrder, pop.Ended, "%s received %s, although %s had blocked earlier", pop.text, item.element, first.text)
 		}
 	}
+}
+
+// mayBeOvertaken reports whether a later client may have been served before a waiter, by a given time.
+func (c *queueCheck) mayBeOvertaken(first *queuePop, at time.Duration) bool {
+	duringWait := func(p driver.Period) bool { return p.From < at && first.Began < p.To }
+	mayBeAbsent := at > first.Began+strictOrderTime && !c.calm.Covers(first.Began, at)
+	return c.Excuses(exempt.CrowdedWaiters, c.crowded) ||
+		c.Excuses(exempt.SkippedWaiter, mayBeAbsent || slices.ContainsFunc(c.refusals[first.address], duringWait)) ||
+		c.Excuses(exempt.MovedWaiter, slices.ContainsFunc(first.keys, func(key string) bool { return c.mayHaveFollowed(first, key, at) }))
+}
+
+// mayHaveFollowed reports whether a waiter may have followed a key to another partition, which moved before a given time.
+func (c *queueCheck) mayHaveFollowed(waiter *queuePop, key string, before time.Duration) bool {
+	const noticeTime = 2 * time.Second // how long a healthy node may take to learn of a move
+	isNews := func(moved time.Duration) bool {
+		isRecent := moved > waiter.Began-noticeTime
+		return moved < before && (isRecent || len(c.faults.Of(waiter.node, driver.Period{From: moved, To: waiter.Began})) > 0)
+	}
+	duringWait := func(at time.Duration) bool { return waiter.Began < at && at < waiter.Ended }
+	return slices.ContainsFunc(c.keyMoves[key], isNews) && slices.ContainsFunc(c.waiterMoves[key], duringWait)
 }

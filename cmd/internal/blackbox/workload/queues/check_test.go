@@ -112,11 +112,11 @@ func TestQueueHistories(t *testing.T) {
 		})
 	}
 	t.Run("lost long after a pop, without faults", func(t *testing.T) {
-		h := queueHistory{pushes: pushes{push(2000, driver.Succeeded, "a1")}, pops: pops{pop(1, 2, driver.Unknown, ""), rest("")}, calm: true}
+		h := queueHistory{pushes: pushes{push(2000, driver.Succeeded, "a1")}, pops: pops{pop(1, 2, driver.Unknown, ""), rest("")}, calm: driver.AlwaysCalm}
 		drivertest.ExpectOnly(t, QueuesDeliverOnce, h.check())
 	})
 	t.Run("overtaken late, without faults", func(t *testing.T) {
-		h := queueHistory{pushes: pushes{push(600, driver.Succeeded, "a1"), push(700, driver.Succeeded, "a2")}, calm: true}
+		h := queueHistory{pushes: pushes{push(600, driver.Succeeded, "a1"), push(700, driver.Succeeded, "a2")}, calm: driver.AlwaysCalm}
 		h.pops = pops{pop(1, 702, driver.Succeeded, "a2", parked), pop(3, 602, driver.Succeeded, "a1", parked)}
 		drivertest.ExpectOnly(t, WaitersServedInOrder, h.check())
 	})
@@ -153,6 +153,14 @@ func TestQueueHistories(t *testing.T) {
 		})
 	}
 	overtaken.refusals = nil
+	for at, want := range map[time.Duration]string{-time.Minute: WaitersServedInOrder, -ms: "", 13 * ms: WaitersServedInOrder} {
+		t.Run(fmt.Sprint("the key moves at ", at), func(t *testing.T) {
+			key := overtaken.pushes[0].key
+			overtaken.keyMoves, overtaken.waiterMoves = map[string][]time.Duration{key: {at}}, map[string][]time.Duration{key: {8 * ms}}
+			drivertest.ExpectOnly(t, want, overtaken.check())
+		})
+	}
+	overtaken.keyMoves = map[string][]time.Duration{overtaken.pushes[0].key: {ms}}
 	for at, want := range map[time.Duration]string{ms: WaitersServedInOrder, 8 * ms: "", 23 * ms: WaitersServedInOrder} {
 		t.Run(fmt.Sprint("waiters move at ", at), func(t *testing.T) {
 			overtaken.waiterMoves = map[string][]time.Duration{overtaken.pushes[0].key: {at}, "other": {8 * ms}}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // checkLost requires that an element disappears from its queue only through a pop whose outcome is unknown. The manual
@@ -71,12 +72,17 @@ func (c *queueCheck) silentTakers(push *queuePush) (pops []*queuePop) {
 	moved := slices.Contains(c.moved, push.element)
 	for _, pop := range c.pops {
 		isSilent := pop.Outcome == driver.Unknown && pop.moves == moved && slices.Contains(pop.keys, push.key)
-		hasEnded := c.calm && !c.slowStart && push.Began > pop.Ended+calmAfterlife
-		if isSilent && !c.releasedInTime(pop) && !hasEnded && !c.wasGoneBefore(push, pop) {
+		if isSilent && !c.releasedInTime(pop) && !c.wasGoneBefore(push, pop) && !c.hasEnded(pop, push.Began) {
 			pops = append(pops, pop)
 		}
 	}
 	return pops
+}
+
+// hasEnded reports whether a pop with an unknown outcome can no longer take effect at a given time.
+func (c *queueCheck) hasEnded(pop *queuePop, at time.Duration) bool {
+	end := pop.Ended + calmAfterlife
+	return at > end && c.calm.Covers(pop.Began, end) && !c.Excuses(exempt.SlowStart, c.conditions.SlowStart)
 }
 
 // isBehindLeftover reports whether another element was ahead of an element from its push until the end of the run.

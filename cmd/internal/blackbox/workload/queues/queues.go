@@ -293,31 +293,29 @@ func (q *queues) checkAll(c *driver.Client) {
 	if c.Refusals != nil {
 		c.Wait(func() { refusals = c.Refusals() })
 	}
-	var faults driver.Faults
-	if c.Faults != nil {
-		c.Wait(func() { faults = c.Faults() })
-	}
+	faults, calm := c.InjectedFaults(), c.CalmPeriods()
 	served := false
 	for _, s := range q.all {
 		served = served || slices.ContainsFunc(s.pops, func(p *queuePop) bool { return p.waits && len(p.taken) > 0 })
 		if !s.readRest(c) {
 			return
 		}
-		s.healedAt, s.wrongClocks, s.calm = c.HealedAt, c.Conditions.WrongClocks, c.Conditions.Calm
-		s.slowStart, s.faults = c.Conditions.SlowStart, faults
-		s.refusals, s.waiterMoves = refusals, s.readWaiterMoves(c)
+		s.Tally, s.healedAt, s.conditions = c.Tally, c.HealedAt, c.Conditions
+		s.faults, s.calm, s.refusals = faults, calm, refusals
+		s.keyMoves, s.waiterMoves = s.readMoves(c, c.KeyMoves), s.readMoves(c, c.WaiterMoves)
 		c.Fail(s.check()...)
 	}
 	c.Require(served, "no blocking command received an element")
 }
 
-func (s *queueSet) readWaiterMoves(c *driver.Client) map[string][]time.Duration {
-	if c.WaiterMoves == nil {
+// readMoves returns the times that a function reports for each queue, together with those for the destination.
+func (s *queueSet) readMoves(c *driver.Client, timesOf func(key string) []time.Time) map[string][]time.Duration {
+	if timesOf == nil {
 		return nil
 	}
 	moves := map[string][]time.Duration{}
 	for _, key := range s.keys {
-		for _, at := range slices.Concat(c.WaiterMoves(key), c.WaiterMoves(s.destination)) {
+		for _, at := range slices.Concat(timesOf(key), timesOf(s.destination)) {
 			moves[key] = append(moves[key], at.Sub(c.Start))
 		}
 	}

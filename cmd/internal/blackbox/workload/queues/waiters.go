@@ -21,6 +21,7 @@ type waiterRound struct {
 	set      *queueSet
 	key      string // the queue that receives the elements
 	waiters  []*driver.Waiter
+	crowds   bool // the waiters repeat their keys, if those fit into a command
 	running  sync.WaitGroup
 }
 
@@ -48,7 +49,7 @@ func (r *waiterRound) play(candidates []*driver.Waiter) {
 	}
 	// In a rush, the pushes race with the arrival of the waiters.
 	rush := c.Rand.IntN(4) == 0
-	r.set.crowded = r.set.kind != streamQueue && c.Rand.IntN(8) == 0
+	r.crowds = r.set.kind != streamQueue && c.Rand.IntN(8) == 0
 	for _, w := range r.waiters {
 		r.block(w)
 		if !rush {
@@ -87,8 +88,8 @@ func (r *waiterRound) block(w *driver.Waiter) {
 		keys[0] = r.key
 	}
 	const maxBlockingBytes = 1 << 20 // see docs/limits.md
-	if r.set.crowded && crowd*len(strings.Join(keys, "")) < maxBlockingBytes/2 {
-		keys = slices.Repeat(keys, crowd)
+	if r.crowds && crowd*len(strings.Join(keys, "")) <= maxBlockingBytes {
+		keys, r.set.crowded = slices.Repeat(keys, crowd), true
 	}
 	step := r.set.drawBlockingPop(w.Client, keys, 1, 0)
 	for !slices.Contains(step.pop.keys, r.key) {

@@ -44,7 +44,7 @@ type replicaClient struct {
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
-	r := &replicas{history: session.History{Calm: w.Conditions.Calm}}
+	r := &replicas{history: session.History{Tally: w.Tally}}
 	for _, name := range w.Keys(2 + w.Rand.IntN(4)) {
 		r.lists.Active = append(r.lists.Active, r.lists.NewKey(name, w.Rand.IntN(2) == 0))
 	}
@@ -69,7 +69,7 @@ func Run(w *driver.Workload) {
 	}
 	w.Spawn(driver.Options{}, r.lists.ReadAll)
 	w.Join()
-	r.history.Final = r.lists.History
+	r.history.Final, r.history.Calm = r.lists.History, w.CalmPeriods()
 	w.Fail(session.Check(&r.history)...)
 	w.Require(slices.ContainsFunc(r.history.Connections, readsAnElement), "no replica port returned an element")
 }

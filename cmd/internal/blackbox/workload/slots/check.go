@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -148,6 +149,7 @@ func parseRedirect(text string, slot int, node string) (address, problem string)
 // A slotView is what one node says about the slots.
 type slotView struct {
 	driver.Node
+	*exempt.Tally
 	// isStatic is set in a simulated cluster without a directory group, whose nodes need not learn of new replicas.
 	isStatic bool
 	// isStrict is set in strict mode, where every replica port has one master, which may be on its own node.
@@ -243,7 +245,7 @@ func (v slotView) differenceTo(first slotView, keys []string) string {
 	}
 	for i, list := range v.replicas {
 		want := first.replicas[0]
-		if v.isStatic {
+		if !slices.Equal(list, want) && v.Excuses(exempt.StaticReplicaLists, v.isStatic) {
 			want = v.replicas[i-i%2] // CLUSTER SLOTS at the same port
 		}
 		if !slices.Equal(list, want) {

@@ -78,6 +78,17 @@ func TestRedirectsAreChecked(t *testing.T) {
 	}
 }
 
+func TestWaitMayMissOnlyNodesThatAreDown(t *testing.T) {
+	const listed = "01 a:1@3 master - 0\n02 b:1@3 master,fail - 0\n12 b:2@3 slave,fail 01 0\n"
+	down := countDown(listed, []driver.Node{{Address: "b:1", ReplicaAddress: "b:2"}})
+	for awaited, isRight := range map[int]bool{2: true, 1: true, 0: false} {
+		v := slotView{counts: replicaCounts{reported: []reportedCount{{"INFO", 2}}, awaited: awaited, down: down}}
+		if problem := v.problemOfWait(); (problem == "") != isRight {
+			t.Errorf("WAIT returns %d: the problem is %q", awaited, problem)
+		}
+	}
+}
+
 func TestSlotViewsAreChecked(t *testing.T) {
 	view := func(name string) slotView {
 		const info = "cluster_state:ok\r\ncluster_slots_pfail:0\r\n"
@@ -112,7 +123,6 @@ func TestSlotViewsAreChecked(t *testing.T) {
 		{"standby that calls itself a master", listStandby, SlotsConverge},
 		{"no address besides the master", func(a, b *slotView) { a.replicas[0], b.replicas[0] = nil, nil }, SlotsConverge},
 		{"different counts", func(a, _ *slotView) { a.counts.reported[1].replicas = 0 }, SlotsConverge},
-		{"more replicas than WAIT counts", func(a, _ *slotView) { a.counts.awaited = 0 }, SlotsConverge},
 		{"another shard", func(_, b *slotView) { b.ports[1].shard = "11" }, SlotsConverge},
 		{"replica port with its node's ID", func(_, b *slotView) { b.ports[1].id = "01" }, SlotsConverge},
 	} {

@@ -1,21 +1,21 @@
 package slots
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // replicaCounts has the numbers of replicas that a cluster connection finds at a Redis port.
 type replicaCounts struct {
 	reported []reportedCount
 	awaited  int // the reply to a WAIT for all replicas
-	// isDegraded is set if a node is down or may have a full disk. WAIT may then miss a replica of some other master. It is also
-	// set if a snapshot may take minutes. As in Redis, the replica that receives it is listed, but WAIT does not count it.
-	isDegraded bool
+	down     int // the number of nodes that CLUSTER NODES lists as failed
 }
 
 type reportedCount struct {
@@ -47,8 +47,7 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 		}
 		return count
 	}
-	isDegraded := strings.Contains(port.nodes, ",fail") || c.Conditions.VolumeBytes > 0 || c.Conditions.SnapshotRate > 0
-	return replicaCounts{awaited: lastNumber(results[3]), isDegraded: isDegraded, reported: []reportedCount{
+	return replicaCounts{awaited: lastNumber(results[3]), down: countDown(port.nodes, c.Nodes()), reported: []reportedCount{
 		{"connected_slaves", connected},
 		{"the lines of INFO", len(replicaInInfo.FindAllString(info, -1))},
 		{"ROLE", inRole},
@@ -57,12 +56,58 @@ func readReplicaCounts(c *driver.Client, port slotPort) (counts replicaCounts) {
 	}}
 }
 
-// problemOfCounts requires that all commands report the same number of replicas, and that WAIT reaches it. Some libraries know only
+// countDown returns the number of failed nodes in a reply of CLUSTER NODES, which may also list their replica ports.
+func countDown(listed string, nodes []driver.Node) (down int) {
+	for line := range strings.Lines(listed) {
+		isReplicaPort := func(n driver.Node) bool { return strings.Contains(line, " "+n.ReplicaAddress+"@") }
+		if strings.Contains(line, ",fail") && !slices.ContainsFunc(nodes, isReplicaPort) {
+			down++
+		}
+	}
+	return down
+}
+
+// AwaitReplicas requires that WAIT reaches the number of replicas that each node reports. It must run after all workloads have
+// finished, when their data no longer fills a disk. As in Redis, a replica that waits for a snapshot is listed, but not counted.
+func AwaitReplicas(w *driver.Workload) {
+	w.Spawn(driver.Options{}, func(c *driver.Client) {
+		var problem string
+		isReached := func() bool {
+			problem = ""
+			for _, v := range inspectSlots(c, nil) {
+				problem = cmp.Or(problem, v.problemOfWait())
+			}
+			return problem == ""
+		}
+		deadline := c.Now() + c.Conditions.SnapshotTime(len(c.Nodes())-1)
+		mayStayFull := c.Conditions.VolumeBytes > 0 && !slices.Contains(c.Workloads, "fills")
+		for !c.Eventually(isReached) && !c.Canceled() {
+			if c.Excuses(exempt.FullDiskAtWait, mayStayFull) {
+				return
+			}
+			if !c.Excuses(exempt.SlowSnapshots, c.Now() < deadline) {
+				c.Failf(SlotsConverge, "in the healed cluster, %s", problem)
+				return
+			}
+		}
+	})
+	w.Join()
+}
+
+func (v slotView) problemOfWait() string {
+	missing := v.counts.reported[0].replicas - v.counts.awaited
+	if missing <= 0 || v.Excuses(exempt.DownReplicas, missing <= v.counts.down) {
+		return ""
+	}
+	return fmt.Sprintf("%s reports the numbers of replicas %v, but WAIT returns %d", v.Address, v.counts.reported, v.counts.awaited)
+}
+
+// problemOfCounts requires that all commands report the same number of replicas. Some libraries know only
 // the addresses in CLUSTER SLOTS, so that reply must name at least as many nodes as hold a write.
 func (v slotView) problemOfCounts() string {
 	for _, count := range v.counts.reported {
-		if count.replicas != v.counts.reported[0].replicas || (count.replicas > v.counts.awaited && !v.counts.isDegraded) {
-			return fmt.Sprintf("reports the numbers of replicas %v, and WAIT returns %d", v.counts.reported, v.counts.awaited)
+		if count.replicas != v.counts.reported[0].replicas {
+			return fmt.Sprintf("reports the numbers of replicas %v", v.counts.reported)
 		}
 	}
 	var named []string

@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -257,10 +258,13 @@ func inspectSlots(inspector *driver.Client, keys []string) (views []slotView) {
 		master := inspector.NewClient(driver.Options{Steady: true, Address: func() string { return node.Address }})
 		replica := inspector.NewClient(driver.Options{Steady: true, Address: func() string { return node.ReplicaAddress }})
 		view := slotView{Node: node, isStatic: inspector.Conditions.Static, isStrict: inspector.Conditions.StrictCluster, redirects: map[string][]string{}}
+		view.Tally = inspector.Tally
 		if view.readMaps(master) && view.readMaps(replica) {
 			view.counts = readReplicaCounts(master, view.ports[0])
 			view.readRedirects(master, replica, keys)
 			views = append(views, view)
+		} else {
+			inspector.Note(exempt.StoppedNode)
 		}
 		master.Disconnect()
 		replica.Disconnect()

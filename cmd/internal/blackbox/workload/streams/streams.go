@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -331,8 +332,10 @@ func dismissConsumer(c *driver.Client, some []*streamHistory, w *driver.Waiter, 
 	deletesKey := c.Rand.IntN(2) == 0
 	seen, one := &driver.WaitControl{}, consumeStreams(w.Client, some, []string{"BLOCK", "0"}).Command
 	w.Block(running, one, seen, func(r driver.Result) {
-		// If the node cannot read the key's type in time, it reports only that the group is gone.
-		isRight := string(r.Text) == groupGone || (deletesKey && string(r.Text) == streamGone)
+		isRight := string(r.Text) == groupGone
+		if deletesKey {
+			isRight = string(r.Text) == streamGone || w.Excuses(exempt.DeletedStream, isRight)
+		}
 		if r.OK() || (r.Outcome == driver.Rejected && !isRight) {
 			w.Failf(driver.WaitsEnd, "%s returned %s instead of the error for a deleted group or stream", one, driver.Show(r.Value))
 		}

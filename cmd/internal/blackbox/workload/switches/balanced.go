@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // An unansweredWrite is an increment of a new key. Its client closed the connection at the end of the period.
@@ -33,13 +34,10 @@ func (h *history) startBalancedClients(w *driver.Workload) {
 
 // expectUnreadWritesIgnored requires that a write has not run if its node could read it only after the client had left.
 func (h *history) expectUnreadWritesIgnored(w *driver.Workload) {
-	if w.Faults == nil || w.Canceled() || w.Conditions.Busy { // a lost packet can delay the end of a connection for any time
-		return
-	}
-	var faults driver.Faults
-	w.Wait(func() { faults = w.Faults() })
+	faults := w.InjectedFaults()
 	for _, u := range h.unanswered {
-		if u.wasUnread(faults) {
+		// A lost packet can delay the end of a connection for any time.
+		if u.wasUnread(faults) && !w.Excuses(exempt.BusyRun, w.Conditions.Busy) {
 			reason := fmt.Sprintf("its client sent INCR at %v and left at %v, while %s was paused or unreachable", u.From, u.To, u.node)
 			h.expectations = append(h.expectations, expectation{u.key, 0, ClosedClientsIgnored, reason})
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -222,11 +223,11 @@ func (c *connection) repeat(way driver.Way, commands ...driver.Command) (first d
 		attempts++
 		blocked += min(first.Ended-first.Began, commands[0].Blocks)
 	}
-	limit := maxPause
-	if way == driver.Large { // it also queues for memory behind the large commands of the other clients
-		limit += maxPause
-	}
-	if pause := c.Now() - began - blocked; pause > limit && c.Conditions.Planned && !c.Conditions.Busy {
+	switch pause := c.Now() - began - blocked; {
+	case pause <= maxPause || !c.Conditions.Planned:
+	case c.Excuses(exempt.LargePlanned, way == driver.Large && pause <= 2*maxPause):
+	case c.Excuses(exempt.BusyRun, c.Conditions.Busy):
+	default:
 		c.Failf(PlannedPausesShort, "%s of the %s client %s took %v and %d attempts", commands[0], c.library.style, c.Name, pause, attempts)
 	}
 	return first, ok

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -43,7 +44,7 @@ func Run(w *driver.Workload) {
 				}
 				// In a transaction, a full store refuses each script separately.
 				ways := []driver.Way{driver.Plain, driver.Pipelined, driver.Transaction}
-				if c.Conditions.LimitsSpace() {
+				if c.AvoidsPartialRefusals() {
 					ways = ways[:2]
 				}
 				c.Send(driver.Pick(c.Rand, ways), scripts...)
@@ -54,7 +55,7 @@ func Run(w *driver.Workload) {
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
 		recorded := 0
 		for _, key := range keys {
-			if results, ok := c.Insist(driver.Read("LRANGE", key, 0, -1)); ok && !c.Conditions.WrongClocks {
+			if results, ok := c.Insist(driver.Read("LRANGE", key, 0, -1)); ok && !c.Excuses(exempt.WrongClocks, c.Conditions.WrongClocks) {
 				recorded += len(results[0].Items)
 				w.Fail(checkTimes(key, driver.Texts(results[0].Value), c.Now())...)
 			}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -24,6 +25,7 @@ const (
 )
 
 type twinHistory struct {
+	*exempt.Tally
 	replies []twinReply
 	audits  []twinAudit
 	watches []twinWatch
@@ -59,7 +61,7 @@ type twinWatch struct {
 func (h *twinHistory) check() (violations []check.Violation) {
 	for _, r := range h.replies {
 		got, want := r.normalize(r.subject, r.subjectPrefix), r.normalize(r.reference, r.referencePrefix)
-		if got != want {
+		if got != want && !h.excusesDifference(r) {
 			got, want = fromDifference(got, want)
 			violations = append(violations, driver.NewViolation(TwinsReplyAlike, r.at,
 				"%s returned %s when sent as %s, but %s on equal keys in one partition",
@@ -80,6 +82,22 @@ func (h *twinHistory) check() (violations []check.Violation) {
 	}
 	return violations
 }
+
+// excusesDifference reports whether two different replies may still come from equal keys.
+func (h *twinHistory) excusesDifference(r twinReply) bool {
+	const maxLuaErrorBytes = 16 << 10 // see docs/scripts.md
+	isEstimate := slices.Contains([]string{"memory|usage", "object|idletime", "object|freq"}, r.command.row.Name)
+	if h.Excuses(exempt.Estimates, isEstimate && r.subject.Kind == ':' && r.reference.Kind == ':') {
+		return true
+	}
+	if !r.isInScript() || !r.reference.IsError() || len(r.reference.Text) <= maxLuaErrorBytes {
+		return false
+	}
+	r.reference.Text = r.reference.Text[:maxLuaErrorBytes]
+	return h.Excuses(exempt.CutScriptError, r.normalize(r.subject, r.subjectPrefix) == r.normalize(r.reference, r.referencePrefix))
+}
+
+func (r twinReply) isInScript() bool { return r.way == driver.Scripted || r.way == guessing }
 
 func (a twinAudit) problem() string {
 	for _, seen := range a.seen {
@@ -133,12 +151,8 @@ func (r twinReply) normalize(v reply.Value, prefix string) string {
 		if !v.IsError() && payloadHasTimes(v.Text) {
 			v.Text = nil
 		}
-	case "memory|usage", "object|idletime", "object|freq": // estimates (docs/redis.md)
-		if v.Kind == ':' {
-			v.Text = nil
-		}
 	}
-	if r.way == driver.Scripted || r.way == guessing {
+	if r.isInScript() {
 		v = driver.MapLeaves(v, asFromScript)
 	}
 	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis returns a different kind of null when a blocking command cannot block
@@ -157,7 +171,6 @@ func asFromScript(v reply.Value) reply.Value {
 		v.Kind = '_'
 	case v.IsError():
 		text, _, _ := strings.Cut(string(v.Text), " script: ")
-		text, _, _ = strings.Cut(text, strings.Repeat(driver.PaddingLetter, 1<<10)) // Lua cuts an error within a long key
 		v.Text = []byte(text)
 	case v.Kind == ':' && (n >= exactInDoubles || n <= -exactInDoubles):
 		v.Text = []byte("(large)")

@@ -43,7 +43,7 @@ return replies`
 func (t *twins) sendGuessing(commands []twinCommand) []driver.Result {
 	c := t.subject
 	calls := []scriptCall{usedCall, raisingCall, ignoredCall}
-	if c.Conditions.MemoryBytes > 0 || c.Conditions.VolumeBytes > 0 {
+	if c.AvoidsPartialRefusals() {
 		calls = calls[:2] // an ignored refusal would leave the client unaware of it
 	}
 	sent := twinCommandsOn(commands, t.subjectPrefix)

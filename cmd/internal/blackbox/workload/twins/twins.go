@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -55,7 +56,7 @@ var twinDatabases = []string{"0", "1"}
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
-	var history twinHistory
+	history := twinHistory{Tally: w.Tally}
 	for range twinClients {
 		w.Spawn(driver.Options{Protocol: 2}, func(c *driver.Client) {
 			t := &twins{
@@ -82,6 +83,7 @@ func (t *twins) run() {
 		if t.exercise() {
 			t.retired = append(t.retired, t.twinFamily)
 		} else {
+			t.history.Note(exempt.MixedOutcomes)
 			t.remove(t.twinFamily)
 		}
 		if len(t.retired) > maxRetiredTwins {
@@ -109,12 +111,12 @@ func (t *twins) beginFamily() {
 	g.Shuffle(len(g.Groups), func(i, j int) { g.Groups[i], g.Groups[j] = g.Groups[j], g.Groups[i] })
 	g.Groups = g.Groups[:2]
 	g.Size, g.Prefix, g.Databases = draw.OneOf(g, 3, 3, 8, 8, 30), twinPlaceholder, twinDatabases
-	if isUnlimited := c.Conditions.MemoryBytes == 0 && c.Conditions.VolumeBytes == 0; isUnlimited && g.OneIn(10) {
+	if !c.SavesSpace() && g.OneIn(10) {
 		g.Size = 700
 	}
 	g.Lifetime = func() int64 { return twinLifetime * (1 + g.Int64N(2)) }
 	g.Payload = func() string { return driver.Pick(c.Rand, t.payloads) }
-	if c.Conditions.WrongClocks {
+	if c.Excuses(exempt.WrongClocks, c.Conditions.WrongClocks) {
 		g.Streams.MinIdle = 2 * twinLifetime * 1000
 	}
 
@@ -204,11 +206,10 @@ func (t *twins) drawCommands(fills int) (commands []twinCommand) {
 		if slices.Contains(widened, row.Name) && row.accepts(c.words) && g.OneIn(400) {
 			c.words = append(c.words, slices.Repeat(c.words[1:], (1+g.IntN(2))*wideKeys/(len(c.words)-1))...)
 		}
-		if row.Name == "msetex" && slices.Contains(c.words, "junk") {
-			continue // it may create a key of that name, which all families would share
-		}
+		sharesKey := row.Name == "msetex" && slices.Contains(c.words, "junk") // it may create a key of that name
 		comparesTTLs := strings.HasSuffix(row.Name, "expire") && (c.has("GT") || c.has("LT"))
-		if dependsOnTiming := drawn.Expires || comparesTTLs; !dependsOnTiming && !(onlyReads && row.is("write")) {
+		isOmitted := t.history.Excuses(exempt.UnrepeatableCommands, sharesKey || drawn.Expires || comparesTTLs)
+		if !isOmitted && !(onlyReads && row.is("write")) {
 			commands = append(commands, c)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 )
 
@@ -35,6 +36,9 @@ func (t *twins) watch(commands []twinCommand) (finish func()) {
 		later, known := watchedState(after)
 		if !known {
 			return
+		}
+		if later == state && driver.Spell(after[0].Value) != driver.Spell(before[2].Value) { // only the payloads of DUMP differ
+			t.history.Note(exempt.UnwatchedGroups)
 		}
 		t.history.watches = append(t.history.watches, twinWatch{
 			key: key, commands: twinCommandsOn(commands, t.subjectPrefix), at: after[0].Ended,

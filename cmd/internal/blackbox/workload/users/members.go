@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users/permission"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
@@ -94,9 +95,8 @@ func (m *member) authenticate(account *account, password int) bool {
 	}
 	r := m.Exchange(login.MayFail())[0]
 	attempt := account.record(m.Client, login.String(), r, permission.Rights{mayLogIn(password)})
-	// A node that has lost its disk and cannot reach the directory group starts without users (docs/users.md).
-	if !r.OK() && !m.Conditions.Calm {
-		attempt.Verdict = permission.Refused
+	if !r.OK() {
+		account.failedLogins = append(account.failedLogins, attempt)
 	}
 	if driver.ErrorCode(r.Value) == "NOPERM" {
 		attempt.Verdict = permission.Refused // the connection's previous user was deleted
@@ -287,7 +287,7 @@ func (a *administrator) changeDuringWait(area string) {
 	switch revealed := m.Listen(revealTime, func(v reply.Value) bool { return driver.Mentions(v, token) && !v.IsError() }); {
 	case revealed:
 		record("a revelation after ", driver.Result{Outcome: driver.Succeeded, Began: triggered.Began}, wait.continues)
-	case m.Conn == nil && m.Conditions.Calm:
+	case m.Conn == nil && !m.Excuses(exempt.NearFaults, !m.Conditions.Calm):
 		closed := driver.Result{Value: reply.Value{Kind: '-', Text: []byte("NOPERM")}, Began: first.Began}
 		record("the connection of ", closed, wait.needs)
 	case wait.closes && wait.Name() != "BLPOP":

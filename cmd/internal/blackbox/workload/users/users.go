@@ -10,7 +10,9 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users/permission"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/check"
 )
 
 // users is the state of the workload.
@@ -34,6 +36,14 @@ type account struct {
 	name    string
 	rules   userRules // the last version that was acknowledged
 	history permission.History
+	// changes has the acknowledged changes. The version of each is in a sighting at the node that has acknowledged it.
+	changes      []change
+	failedLogins []*permission.Attempt
+}
+
+type change struct {
+	driver.Period
+	version int
 }
 
 // An administrator changes a user, and tries the user's permissions right before and after each change.
@@ -68,12 +78,35 @@ func Run(w *driver.Workload) {
 	}
 	w.Join()
 	var attempts []*permission.Attempt
+	faults, calm := w.InjectedFaults(), w.CalmPeriods()
 	for _, a := range u.accounts {
-		w.Fail(permission.Check(&a.history)...)
+		w.Fail(a.check(faults, calm, w.Tally)...)
 		attempts = append(attempts, a.history.Attempts...)
 	}
 	denied := func(a *permission.Attempt) bool { return a.Verdict == permission.Denied }
 	w.Require(slices.ContainsFunc(attempts, denied), "no command was denied")
+}
+
+// check completes the history with what depends on the faults, and checks it.
+func (account *account) check(faults driver.Faults, calm driver.Calm, tally *exempt.Tally) []check.Violation {
+	h := &account.history
+	for _, c := range account.changes {
+		if !tally.Excuses(exempt.NearFaults, !calm.Covers(c.From, c.To)) { // the reply waits for every reachable node
+			h.Sightings = append(h.Sightings, permission.Sighting{At: c.To, Version: c.version})
+		}
+	}
+	if violations := permission.Check(h); len(violations) == 0 {
+		return nil
+	}
+	losesUsers := func(f driver.Fault) bool {
+		return f.Exemption == exempt.DamagedDisk || f.Exemption == exempt.ChangedMembers
+	}
+	for _, login := range account.failedLogins {
+		if tally.Excuses(exempt.LostUsers, slices.ContainsFunc(faults.During(driver.Period{To: login.Ended}), losesUsers)) {
+			login.Verdict = permission.Refused
+		}
+	}
+	return permission.Check(h)
 }
 
 func (u *users) newAccount() *account {
@@ -163,14 +196,11 @@ func (a *administrator) change(area, command string) {
 	a.outage = r.Ended-r.Began > 150*time.Millisecond
 	switch {
 	case r.OK():
-		// The reply waits for every reachable node, and a node can always reach itself.
-		sighting := permission.Sighting{At: r.Ended, Version: rules.version}
 		account.rules = rules
-		if !a.Conditions.Calm {
-			sighting.Node = a.NodeOf(a.ConnectedTo).Address
-		}
+		account.changes = append(account.changes, change{driver.Period{From: r.Began, To: r.Ended}, rules.version})
+		sighting := permission.Sighting{Node: a.NodeOf(a.ConnectedTo).Address, At: r.Ended, Version: rules.version}
 		h.Sightings = append(h.Sightings, sighting)
-	case driver.Mentions(r.Value, "the change is committed"):
+	case a.Excuses(exempt.CommittedUserChange, driver.Mentions(r.Value, "the change is committed")):
 		account.rules = rules
 	case r.Outcome == driver.Unknown:
 		a.account = a.newAccount()
@@ -295,7 +325,7 @@ func (u *users) awaitSpread(c *driver.Client) {
 			c.Sleep(time.Second)
 			version = account.sight(c)
 		}
-		if version >= 0 {
+		if !c.Excuses(exempt.StoppedNode, version < 0) {
 			h.Final = append(h.Final, permission.Sighting{Node: c.ConnectedTo, At: c.Now(), Version: version})
 		}
 	}

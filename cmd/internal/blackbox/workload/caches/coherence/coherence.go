@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -71,8 +73,8 @@ type History struct {
 	Changes []Change
 	// Final maps the query of each remaining entry to the reply that it got after the last tracked read.
 	Final map[string]string
-	// Calm is set if the run had no faults.
-	Calm bool
+	Calm  driver.Calm
+	*exempt.Tally
 }
 
 // Check returns the violations in a history.
@@ -91,9 +93,7 @@ func Check(h *History) (violations []check.Violation) {
 					c.Name, change.Key, change.Cause, change.Began, change.Ended)
 			}
 		}
-		if h.Calm {
-			h.checkPromptness(c, fail)
-		}
+		h.checkPromptness(c, fail)
 		c.checkRequested(fail)
 	}
 	return violations
@@ -130,8 +130,8 @@ func (h *History) Awaits(c *Cache) bool { return len(h.stale(c))+len(h.unreporte
 // unreported returns the changes that a cache in BCAST mode was not notified of, whether or not it has read their keys.
 func (h *History) unreported(c *Cache) []Change {
 	return slices.DeleteFunc(slices.Clone(h.Changes), func(change Change) bool {
-		isOwed := c.HasPrefixOf(change.Key) && c.Started < change.Began && !change.Expiry
-		return !isOwed || c.invalidatedAt(change.Key, change.Began) != 0
+		isOwed := c.HasPrefixOf(change.Key) && c.Started < change.Began
+		return !isOwed || c.invalidatedAt(change.Key, change.Began) != 0 || h.Excuses(exempt.BroadcastExpiry, change.Expiry)
 	})
 }
 
@@ -155,7 +155,9 @@ func (h *History) checkPromptness(c *Cache, fail failFunc) {
 			if r.Key != change.Key || r.Query == "" || !precedesChange {
 				continue
 			}
-			if at := c.evictedAt(r); at == 0 || at > probe.Ended {
+			at := c.evictedAt(r)
+			isLate := at == 0 || at > probe.Ended
+			if isLate && !h.Excuses(exempt.NearFaults, !h.Calm.Covers(r.Began, probe.Ended)) {
 				fail(Prompt, probe.Ended, "%s had no invalidation of %q when a command that it sent at %v was answered, "+
 					"although it had read the key by %v, and %s changed it between %v and %v",
 					c.Name, r.Key, probe.Began, r.Ended, change.Cause, change.Began, change.Ended)

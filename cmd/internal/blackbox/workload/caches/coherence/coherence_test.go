@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
 // goodHistory has a read, a write, and the invalidation that follows them.
@@ -25,7 +27,7 @@ func TestCheck(t *testing.T) {
 		name, want string
 		spoil      func(*History, *Cache)
 	}{
-		{"good", "", func(h *History, _ *Cache) { h.Calm = true }},
+		{"good", "", func(h *History, _ *Cache) { h.Calm = driver.AlwaysCalm }},
 		{"flushed", "", func(_ *History, c *Cache) { c.Invalidations[0].Keys = nil }},
 		{"unchanged", "", func(h *History, c *Cache) { c.Invalidations, h.Final["GET k"] = nil, "old" }},
 		{"disconnected", "", func(_ *History, c *Cache) { c.Invalidations, c.Settled = nil, false }},
@@ -35,10 +37,13 @@ func TestCheck(t *testing.T) {
 		{"before the reply", Invalidated, func(_ *History, c *Cache) { c.Invalidations[0].At = 15 }},
 		{"broadcast of another key", Invalidated, func(_ *History, c *Cache) { c.Prefixes, c.Invalidations[0].Keys = []string{"k"}, []string{"k2"} }},
 		{"broadcast without a read", Invalidated, func(_ *History, c *Cache) { c.Prefixes, c.Reads, c.Invalidations = []string{"k"}, nil, nil }},
-		{"late without a fault", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Calm = 70, true }},
-		{"late after a write behind the read", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Changes[0].Began, h.Calm = 70, 10, true }},
+		{"late without a fault", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Calm = 70, driver.AlwaysCalm }},
+		{"late before a fault", Prompt, func(h *History, c *Cache) { c.Invalidations[0].At, h.Calm = 70, driver.Calm{{To: 1000}} }},
+		{"late after a write behind the read", Prompt, func(h *History, c *Cache) {
+			c.Invalidations[0].At, h.Changes[0].Began, h.Calm = 70, 10, driver.AlwaysCalm
+		}},
 		{"write before the read in a pipeline", "", func(h *History, c *Cache) {
-			c.Invalidations[0].At, h.Changes[0].Began, h.Changes[0].Ended, h.Calm = 70, 10, 15, true
+			c.Invalidations[0].At, h.Changes[0].Began, h.Changes[0].Ended, h.Calm = 70, 10, 15, driver.AlwaysCalm
 		}},
 		{"key that was not read", Requested, func(_ *History, c *Cache) { c.Invalidations[0].Keys = []string{"k", "other"} }},
 		{"twice for one read", Requested, func(_ *History, c *Cache) { c.Invalidations = slices.Repeat(c.Invalidations, 2) }},

@@ -30,7 +30,7 @@ func (c *checker) checkReceiversOf(p published, inboxes []*inbox) {
 					certain++
 				}
 			case s.Ended != 0:
-				if c.Calm && s.covers(p.command.Began, ended) {
+				if s.covers(p.command.Began, ended) && !c.isNearFault(p.command.Began, ended) {
 					c.fail(Complete, s.Ended, "%s unsubscribed from %v after %v was acknowledged, but never received it", in.Name, s.Topic, p)
 				}
 			case c.mayLinger(in.Subscriber, p.command.Began):
@@ -45,7 +45,7 @@ func (c *checker) checkReceiversOf(p published, inboxes []*inbox) {
 	case !p.Counted:
 	case p.Receivers > possible:
 		c.fail(Counted, ended, "%v reported %d receivers, but had at most %d", p, p.Receivers, possible)
-	case c.Calm && p.Receivers < certain:
+	case p.Receivers < certain && !c.isNearFault(p.command.Began, ended):
 		c.fail(Counted, ended, "%v reported %d receivers without a fault, but had at least %d", p, p.Receivers, certain)
 	}
 }
@@ -53,7 +53,7 @@ func (c *checker) checkReceiversOf(p published, inboxes []*inbox) {
 // mayLinger reports whether a node may still have the subscriptions of a connection. Without faults, a node notices
 // within a second that a client has closed its connection.
 func (c *checker) mayLinger(s *Subscriber, at time.Duration) bool {
-	return !c.Calm || at < s.Closed+time.Second
+	return at < s.Closed+time.Second || c.isNearFault(s.Closed, s.Closed+time.Second)
 }
 
 // subscribersDuring returns how many subscriptions to some topics have certainly existed for a whole period, and how many
@@ -80,7 +80,7 @@ func (c *checker) checkCounts() {
 		if count.AtMostOne {
 			certain, possible = min(certain, 1), min(possible, 1)
 		}
-		if count.Subscribers > possible || (c.Calm && count.Subscribers < certain) {
+		if count.Subscribers > possible || (count.Subscribers < certain && !c.isNearFault(count.Began, count.Ended)) {
 			c.fail(Counted, count.Ended, "PUBSUB reported %d subscribers of %v, which had %d to %d",
 				count.Subscribers, count.Topic, certain, possible)
 		}

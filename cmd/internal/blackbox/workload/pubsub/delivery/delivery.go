@@ -10,6 +10,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -142,8 +144,8 @@ type History struct {
 	Lists map[string][]int
 	// Moves holds the times at which each shard channel has moved to another partition.
 	Moves map[Topic][]time.Duration
-	// Calm is set if the run had no faults.
-	Calm bool
+	Calm  driver.Calm
+	*exempt.Tally
 	// SlowStart is set if the nodes may take longer to start than a subscription waits.
 	SlowStart bool
 }
@@ -194,13 +196,23 @@ func Check(h *History) []check.Violation {
 		for _, missing := range h.missing(in, s.Settled) {
 			c.fail(Complete, s.Closed, "%s stayed connected, but never received %s", s.Name, missing)
 		}
-		if h.Calm && s.Dropped && !h.closedByMove(s) && !h.closedBeforeStart(s) {
+		if s.Dropped && !h.excusesDrop(s) {
 			c.fail(Connected, s.Closed, "%s was disconnected without a fault", s.Name)
 		}
 	}
 	c.checkReceivers(inboxes)
 	c.checkCounts()
 	return c.violations
+}
+
+// isNearFault reports whether a period was not calm. Call it last, because it records an exemption.
+func (h *History) isNearFault(from, to time.Duration) bool {
+	return h.Excuses(exempt.NearFaults, !h.Calm.Covers(from, to))
+}
+
+func (h *History) excusesDrop(s *Subscriber) bool {
+	return h.Excuses(exempt.MovedChannel, h.closedByMove(s)) || h.Excuses(exempt.SlowStart, h.closedBeforeStart(s)) ||
+		h.isNearFault(s.Closed, s.Closed)
 }
 
 // moveNotice is how far apart a move and the closing of its subscribers may be in a run without faults.

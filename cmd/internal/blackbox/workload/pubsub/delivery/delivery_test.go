@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 )
 
 var news = Topic{Channel, "news"}
@@ -12,7 +14,7 @@ var news = Topic{Channel, "news"}
 // goodHistory has three commands of different connections, of which the first two share a key, and a subscriber that
 // receives all their messages.
 func goodHistory() *History {
-	h := &History{Lists: map[string][]int{"key": {1, 2}}, Calm: true}
+	h := &History{Lists: map[string][]int{"key": {1, 2}}, Calm: driver.AlwaysCalm}
 	s := &Subscriber{Subscriptions: []*Subscription{{Topic: news, Requested: 1, Confirmed: 2}}, Settled: 100, Closed: 200}
 	for id := 1; id <= 3; id++ {
 		at := time.Duration(10 * id)
@@ -42,7 +44,7 @@ func TestCheck(t *testing.T) {
 		{"unrelated commands swapped", "", func(_ *History, s *Subscriber) { receive(s, 3, 1, 2) }},
 		{"disconnected before a message", "", func(h *History, s *Subscriber) {
 			receive(s, 1)
-			h.Calm, s.Dropped, s.Settled = false, true, 0
+			h.Calm, s.Dropped, s.Settled = nil, true, 0
 		}},
 		{"disconnected at the move of its channel", "", func(h *History, s *Subscriber) {
 			s.Dropped, h.Moves = true, map[Topic][]time.Duration{news: {s.Closed}}

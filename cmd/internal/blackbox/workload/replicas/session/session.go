@@ -9,7 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -52,8 +54,8 @@ type History struct {
 	Announcements []Announcement
 	// Final has linearizable reads of all keys, which began after all other transactions.
 	Final []listappend.Transaction
-	// Calm is set if the run had no faults.
-	Calm bool
+	Calm  driver.Calm
+	*exempt.Tally
 }
 
 // Check returns the violations in a history.
@@ -147,8 +149,8 @@ func (h *History) whyVisible(w write, node string, running, began time.Duration)
 			return AnnouncedWrites, fmt.Sprintf("that node had announced a later command at %v", a.Received)
 		}
 	}
-	if h.Calm && acknowledgedBefore(began-maxStaleness) {
-		return Recent, fmt.Sprintf("it was acknowledged more than %v earlier, and no fault was injected", maxStaleness)
+	if acknowledgedBefore(began-maxStaleness) && !h.Excuses(exempt.NearFaults, !h.Calm.Covers(began-maxStaleness, began)) {
+		return Recent, fmt.Sprintf("it was acknowledged more than %v earlier, and no fault was near", maxStaleness)
 	}
 	return "", ""
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
 )
 
@@ -45,7 +46,7 @@ func TestCheck(t *testing.T) {
 		{"missed by a new connection", NodeWrites, append(writeBoth, at(4, get("y", 2))), staleRead, laterConnection},
 		{"earlier write missed", AnnouncedWrites, writeBoth, staleRead, announce(Announcement{"b", 3 * time.Second, 4 * time.Second, 0})},
 		{"announced write missed", AnnouncedWrites, writeBoth, staleRead, announce(Announcement{"b", time.Second, 4 * time.Second, 1})},
-		{"stale without a fault", Recent, writeBoth, staleRead, func(h *History) { h.Calm = true }},
+		{"stale without a fault", Recent, writeBoth, staleRead, func(h *History) { h.Calm = driver.AlwaysCalm }},
 	} {
 		h := &History{Connections: []*Connection{
 			{Node: "a", Session: true, Transactions: c.writer}, {Node: "b", Opened: 1, Session: true, Transactions: c.reader},
