@@ -198,7 +198,10 @@ var pinned = []struct {
 	{peer.Digest{Entry: 300, Hash: 1, Asks: true}, "33" + "08ac02" + "1001" + "1801"},
 	{message.CompareRequest{After: 300}, "34" + "08ac02"},
 	{message.RebuildRequest{Applied: 300}, "35" + "08ac02"},
+	{message.RebuildRequest{Trusted: 2, Comparison: 300}, "35" + "1002" + "18ac02"},
 	{peer.Checksum{Index: 300, Hash: 1}, "0f" + "08ac02" + "1001"},
+	{peer.Checksum{Index: 300, Hash: 1, Witness: 2}, "0f" + "08ac02" + "1001" + "1802"},
+	{peer.Digest{Entry: 300, Hash: 1, Witness: 2}, "33" + "08ac02" + "1001" + "2002"},
 	{
 		wire.Follow{
 			Feed: wire.FeedID{Partition: 300, Changes: true}, ID: 1, Counted: wire.Cursor{Stamp: 2, Ordinal: 3},

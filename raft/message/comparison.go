@@ -76,9 +76,14 @@ type CompareRequest struct{ After raft.Index }
 func (q CompareRequest) AppendTo(b []byte) []byte { return field.AppendNumber(b, 1, uint64(q.After)) }
 
 // DecodeCompareRequest is the inverse of [CompareRequest.AppendTo].
-func DecodeCompareRequest(b []byte) (CompareRequest, error) {
-	index, err := decodeIndex(b, "compare request")
-	return CompareRequest{After: index}, err
+func DecodeCompareRequest(b []byte) (q CompareRequest, err error) {
+	d := field.NewReader(b)
+	for d.Next() {
+		if d.Number == 1 {
+			q.After = raft.Index(d.Uint())
+		}
+	}
+	return q, d.Err("compare request")
 }
 
 // A RebuildRequest asks a stopped replica to delete its data, and to let the other replicas repair it. The sender must have
@@ -86,23 +91,31 @@ func DecodeCompareRequest(b []byte) (CompareRequest, error) {
 type RebuildRequest struct {
 	// Applied must equal the replica's [raft.Status.Delivered], so that a late copy does not answer a later stop.
 	Applied raft.Index
+	// Trusted, unless zero, makes this a preceding request to a running replica whose newest comparison began with the entry
+	// Comparison, and has found a difference. A leader hands over to Trusted. A follower of Trusted is quarantined if it differs.
+	Trusted    raft.ID
+	Comparison raft.Index
 }
 
 // AppendTo appends the encoding of q to b.
-func (q RebuildRequest) AppendTo(b []byte) []byte { return field.AppendNumber(b, 1, uint64(q.Applied)) }
-
-// DecodeRebuildRequest is the inverse of [RebuildRequest.AppendTo].
-func DecodeRebuildRequest(b []byte) (RebuildRequest, error) {
-	index, err := decodeIndex(b, "rebuild request")
-	return RebuildRequest{Applied: index}, err
+func (q RebuildRequest) AppendTo(b []byte) []byte {
+	b = field.AppendNumber(b, 1, uint64(q.Applied))
+	b = field.AppendNumber(b, 2, uint64(q.Trusted))
+	return field.AppendNumber(b, 3, uint64(q.Comparison))
 }
 
-func decodeIndex(b []byte, message string) (index raft.Index, err error) {
+// DecodeRebuildRequest is the inverse of [RebuildRequest.AppendTo].
+func DecodeRebuildRequest(b []byte) (q RebuildRequest, err error) {
 	d := field.NewReader(b)
 	for d.Next() {
-		if d.Number == 1 {
-			index = raft.Index(d.Uint())
+		switch d.Number {
+		case 1:
+			q.Applied = raft.Index(d.Uint())
+		case 2:
+			q.Trusted = raft.ID(d.Uint())
+		case 3:
+			q.Comparison = raft.Index(d.Uint())
 		}
 	}
-	return index, d.Err(message)
+	return q, d.Err("rebuild request")
 }

@@ -16,11 +16,15 @@ import (
 type Checksum struct {
 	Index raft.Index
 	Hash  uint64
+	// Witness is as in a [Digest].
+	Witness raft.ID
 }
 
 // AppendTo appends the encoding of c to b. It is specified in docs/internals/wire.md.
 func (c Checksum) AppendTo(b []byte) []byte {
-	return field.AppendNumber(field.AppendNumber(b, 1, uint64(c.Index)), 2, c.Hash)
+	b = field.AppendNumber(b, 1, uint64(c.Index))
+	b = field.AppendNumber(b, 2, c.Hash)
+	return field.AppendNumber(b, 3, uint64(c.Witness))
 }
 
 // ErrMalformed is wrapped by the errors of [DecodeChecksum].
@@ -36,6 +40,8 @@ func DecodeChecksum(b []byte) (Checksum, error) {
 			c.Index = raft.Index(d.Uint())
 		case 2:
 			c.Hash = d.Uint()
+		case 3:
+			c.Witness = raft.ID(d.Uint())
 		}
 	}
 	return c, d.Err("checksum")
@@ -70,13 +76,13 @@ func (h *checksumHistory) add(c Checksum) {
 	*h = append(*h, c)
 }
 
-func (h checksumHistory) at(i raft.Index) (hash uint64, known bool) {
+func (h checksumHistory) at(i raft.Index) (_ Checksum, known bool) {
 	for _, c := range h {
 		if c.Index == i {
-			return c.Hash, true
+			return c, true
 		}
 	}
-	return 0, false
+	return Checksum{}, false
 }
 
 func (p *Peer) checksumEvery() raft.Index { return raft.Index(p.config.Scale.Count(checksumInterval)) }
@@ -87,7 +93,11 @@ func (p *Peer) takeChecksum(ctx actors.Context, i raft.Index) {
 	if i&(p.checksumEvery()-1) != 0 {
 		return
 	}
-	own := Checksum{i, p.machine.Summary().Hash}
+	own := Checksum{Index: i, Hash: p.machine.Summary().Hash}
+	if c := &p.comparison; c.schedule.enabled && c.witness != p.config.Raft.ID { // without comparisons, it would stay a copy forever
+		own.Witness = c.witness
+		c.schedule.hasten(p.input.Now)
+	}
 	p.checksums.own.add(own)
 	if members := &p.status.Configuration; slices.Contains(members.Voters, p.config.Raft.ID) {
 		for _, id := range members.Members() {
@@ -110,9 +120,13 @@ func (p *Peer) receiveChecksum(ctx actors.Context, from actors.Ref, c Checksum) 
 		p.ignore(ctx, from, c)
 		return
 	}
-	if slices.Contains(p.status.Configuration.Voters, id) && p.checksums.record(id, c) {
-		p.compareChecksums(ctx, c.Index, false)
+	if !slices.Contains(p.status.Configuration.Voters, id) || !p.checksums.record(id, c) {
+		return
 	}
+	if c.Witness != raft.None { // a comparison makes the copy a witness
+		p.comparison.schedule.hasten(ctx.Now())
+	}
+	p.compareChecksums(ctx, c.Index, false)
 }
 
 // record stores a voter's checksum and reports whether it is new. After a restart, a voter may send a different
@@ -124,7 +138,7 @@ func (k *checksums) record(id raft.ID, c Checksum) bool {
 		k.voters = append(k.voters, voterChecksums{id: id})
 	}
 	sent := &k.voters[i].sent
-	if hash, known := sent.at(c.Index); known && hash == c.Hash {
+	if old, known := sent.at(c.Index); known && old.Hash == c.Hash {
 		return false
 	}
 	*sent = slices.DeleteFunc(*sent, func(old Checksum) bool { return old.Index == c.Index })
@@ -133,9 +147,9 @@ func (k *checksums) record(id raft.ID, c Checksum) bool {
 }
 
 // compareChecksums compares the states after entry i and stops this replica if it has diverged. A majority of the
-// voters is right, even against their leader. If no state has a majority, and none can get one because all voters have
-// sent their checksums or the time is over, the replicas that contradict the leader stop. A leader without a majority
-// serves no reads.
+// witnesses is right, even against their leader. A majority that rests on copies stops nobody. If no state has a majority of
+// the voters, and none can get one because all voters have sent their checksums or the time is over, the replicas that
+// contradict the leader stop. So do the learners of a single voter. A leader without a majority serves no reads.
 func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 	own, known := p.checksums.own.at(i)
 	if !known {
@@ -145,23 +159,18 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 	p.checksums.voters = slices.DeleteFunc(p.checksums.voters, func(v voterChecksums) bool {
 		return !slices.Contains(voters, v.id)
 	})
-	agree := 0
-	if slices.Contains(voters, p.config.Raft.ID) {
-		agree = 1
-	}
 	var differ []raft.ID
-	var others []uint64 // the hashes of the replicas in differ
 	for _, v := range p.checksums.voters {
-		switch hash, known := v.sent.at(i); {
-		case known && hash == own:
-			agree++
-		case known:
-			differ, others = append(differ, v.id), append(others, hash)
+		if c, known := v.sent.at(i); known && c.Hash != own.Hash {
+			differ = append(differ, v.id)
 		}
 	}
 	if len(differ) == 0 {
 		return
 	}
+	reported := p.checksums.testimoniesAt(i)
+	reported.add(p.config.Raft.ID, own.Witness, own.Hash)
+	agree := reported.count(own.Hash, voters)
 	p.checksums.mismatches++
 	if p.comparison.schedule.enabled { // a restart ends the stop below, but may not end the difference
 		p.comparison.noteDifference(ctx.Now())
@@ -170,20 +179,23 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 		ctx.Log().Error("replicas of a group have diverged", p.config.Label, "entry", i,
 			"agree", agree, "dissent", differ, "times", p.checksums.mismatches)
 	}
-	majority := func(n int) bool { return 2*n > len(voters) }
-	final := over || agree+len(differ) == len(voters)
-	if majority(mostEqual(others)) || (!majority(agree) && final && slices.Contains(differ, p.status.Leader)) {
+	isConfirmed := func(id raft.ID) bool { return reported.confirm(reported[id].hash, voters) }
+	hasMostVoters := func(id raft.ID) bool { return 2*reported.count(reported[id].hash, voters) > len(voters) }
+	isFinal := over || agree+len(differ) == len(voters)
+	leaderDecides := len(voters) == 1 || (isFinal && !slices.ContainsFunc(voters, hasMostVoters))
+	if slices.ContainsFunc(differ, isConfirmed) || (leaderDecides && slices.Contains(differ, p.status.Leader)) {
 		p.stop(ctx, fmt.Sprintf("its state hash after entry %d is %016x, which differs from the hash on replicas %v: the replicas of this "+
-			"group have diverged", i, own, differ))
+			"group have diverged", i, own.Hash, differ))
 	}
 }
 
-// mostEqual returns how often the most frequent of the numbers occurs.
-func mostEqual(numbers []uint64) (most int) {
-	slices.Sort(numbers)
-	for i := range numbers {
-		first, _ := slices.BinarySearch(numbers, numbers[i])
-		most = max(most, i-first+1)
+// testimoniesAt returns what the other voters have reported for entry i.
+func (k *checksums) testimoniesAt(i raft.Index) testimonies {
+	reported := testimonies{}
+	for _, v := range k.voters {
+		if c, known := v.sent.at(i); known {
+			reported.add(v.id, c.Witness, c.Hash)
+		}
 	}
-	return most
+	return reported
 }

@@ -31,13 +31,16 @@ type Digest struct {
 	Hash  uint64
 	// Asks says that the sender wants the receiver's digest in return.
 	Asks bool
+	// Witness is the replica that has computed the sender's state, of which the sender may have a copy. Zero means the sender.
+	Witness raft.ID
 }
 
 // AppendTo appends the encoding of m to b. It is specified in docs/internals/wire.md.
 func (m Digest) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(m.Entry))
 	b = field.AppendNumber(b, 2, m.Hash)
-	return field.AppendBool(b, 3, m.Asks)
+	b = field.AppendBool(b, 3, m.Asks)
+	return field.AppendNumber(b, 4, uint64(m.Witness))
 }
 
 // DecodeDigest is the inverse of [Digest.AppendTo]. It skips unknown fields.
@@ -51,6 +54,8 @@ func DecodeDigest(b []byte) (m Digest, err error) {
 			m.Hash = d.Uint()
 		case 3:
 			m.Asks = d.Bool()
+		case 4:
+			m.Witness = raft.ID(d.Uint())
 		}
 	}
 	return m, d.Err("digest")
@@ -64,15 +69,16 @@ type comparison struct {
 	entry   raft.Index
 	members raft.Configuration // when the entry was applied
 	stage   message.ComparisonStage
-	digest  *runningDigest     // nil except in the stage Digesting
-	hashes  map[raft.ID]uint64 // nil until it has its own digest, which is included
-	asks    int                // how many are left
+	digest  *runningDigest // nil except in the stage Digesting
+	digests testimonies    // nil until it has its own digest, which is included
+	asks    int            // how many are left
 	nextAsk time.Duration
 
 	// These fields outlast a comparison.
 	replayedIndex raft.Index // the end of the log when the replica started; those entries begin no comparison
 	replayedTerm  raft.Term
-	differs       bool // see [message.Comparison]
+	differs       bool    // see [message.Comparison]
+	witness       raft.ID // of the replica's state: see witness.go
 	schedule      comparisonSchedule
 }
 
@@ -97,7 +103,7 @@ func (p *Peer) beginComparison(ctx actors.Context, e *raft.Entry) {
 func (p *Peer) leaveComparison() {
 	p.cancelDigest()
 	c := &p.comparison
-	c.hashes, c.asks = nil, 0
+	c.digests, c.asks = nil, 0
 	if c.stage != message.Quarantined {
 		c.stage = message.NoDigest
 	}
@@ -105,7 +111,7 @@ func (p *Peer) leaveComparison() {
 
 func (p *Peer) digestFinished(hash uint64) {
 	c := &p.comparison
-	c.stage, c.hashes = message.Digested, map[raft.ID]uint64{p.config.Raft.ID: hash}
+	c.stage, c.digests = message.Digested, testimonies{p.config.Raft.ID: {hash, c.witness}}
 	c.asks, c.nextAsk = digestAsks, p.input.Now
 	c.schedule.awaitOthers(p.input.Now)
 }
@@ -130,13 +136,20 @@ func (p *Peer) askForDigests(ctx actors.Context) (deadline time.Duration) {
 	if p.input.Now >= c.nextAsk {
 		c.asks--
 		c.nextAsk = p.input.Now + p.config.Raft.ElectionTimeout/4
+		own := p.ownDigest()
+		own.Asks = true
 		for _, id := range c.members.Members() {
 			if c.lacks(id) {
-				ctx.Send(p.address(ctx, id), Digest{Entry: c.entry, Hash: c.hashes[p.config.Raft.ID], Asks: true})
+				ctx.Send(p.address(ctx, id), own)
 			}
 		}
 	}
 	return c.nextAsk
+}
+
+func (p *Peer) ownDigest() Digest {
+	own := p.comparison.digests[p.config.Raft.ID]
+	return Digest{Entry: p.comparison.entry, Hash: own.hash, Witness: own.witness}
 }
 
 // proposeComparison makes a leader log the entry of a comparison that is due.
@@ -168,25 +181,25 @@ func (p *Peer) receiveDigest(ctx actors.Context, from actors.Ref, m Digest) {
 		p.ignore(ctx, from, m)
 		return
 	}
-	if m.Entry != c.entry || c.hashes == nil || !c.members.Has(id) {
+	if m.Entry != c.entry || c.digests == nil || !c.members.Has(id) {
 		return
 	}
-	own := c.hashes[p.config.Raft.ID]
+	own := p.ownDigest()
 	if m.Asks {
-		ctx.Send(from, Digest{Entry: c.entry, Hash: own})
+		ctx.Send(from, own)
 	}
 	if !c.lacks(id) {
 		return
 	}
-	c.hashes[id] = m.Hash
-	if m.Hash != own {
+	c.digests.add(id, m.Witness, m.Hash)
+	if m.Hash != own.Hash {
 		c.noteDifference(ctx.Now())
 		ctx.Mark(markDigestsDiffer)
 		ctx.Log().Error("two replicas hold different data; please report this", p.config.Label, "entry", c.entry, "other", id)
-		if c.hasMajority(m.Hash) {
-			p.quarantine(ctx)
-			return
-		}
+	}
+	if p.isOutvoted() { // also after an equal digest, because its sender may turn out to be a copy
+		p.quarantine(ctx)
+		return
 	}
 	p.maybeCompleteComparison(ctx)
 }
@@ -204,8 +217,11 @@ func (p *Peer) maybeCompleteComparison(ctx actors.Context) {
 	ctx.Mark(markCompared)
 	c.stage = message.Compared
 	c.differs = slices.ContainsFunc(members, func(id raft.ID) bool {
-		return !c.lacks(id) && c.hashes[id] != c.hashes[p.config.Raft.ID]
+		return !c.lacks(id) && c.digests[id].hash != p.ownDigest().Hash
 	})
+	if !c.differs {
+		c.witness = p.config.Raft.ID
+	}
 	c.schedule.completed(ctx.Now(), !c.differs)
 }
 
@@ -218,29 +234,23 @@ func (c *comparison) noteDifference(now time.Duration) {
 }
 
 func (c *comparison) lacks(id raft.ID) bool {
-	_, known := c.hashes[id]
+	_, known := c.digests[id]
 	return !known
 }
 
-// hasMajority reports whether most voters have sent a hash, and most of the outgoing voters too. It takes at least two,
-// because a group's only voter is no more credible than its learner.
-func (c *comparison) hasMajority(hash uint64) bool {
-	agreeing := func(voters []raft.ID) (count int) {
-		for _, id := range voters {
-			if !c.lacks(id) && c.hashes[id] == hash {
-				count++
-			}
-		}
-		return count
-	}
-	isMajority := func(voters []raft.ID) bool { return 2*agreeing(voters) > len(voters) }
-	m := &c.members
-	return agreeing(m.Voters) >= 2 && isMajority(m.Voters) && (!m.Joint() || isMajority(m.Outgoing))
+// isOutvoted reports whether the voters confirm another digest than the replica's own, and the outgoing voters too.
+func (p *Peer) isOutvoted() bool {
+	digests, m := p.comparison.digests, &p.comparison.members
+	return slices.ContainsFunc(m.Voters, func(id raft.ID) bool {
+		hash := digests[id].hash
+		isConfirmed := digests.confirm(hash, m.Voters) && (!m.Joint() || digests.confirm(hash, m.Outgoing))
+		return isConfirmed && hash != p.ownDigest().Hash
+	})
 }
 
 func (p *Peer) comparisonStatus(now time.Duration) message.Comparison {
 	c := &p.comparison
-	s := message.Comparison{Entry: c.entry, Stage: c.stage, Digest: c.hashes[p.config.Raft.ID], Differs: c.differs}
+	s := message.Comparison{Entry: c.entry, Stage: c.stage, Digest: p.ownDigest().Hash, Differs: c.differs}
 	s.Age, s.Overdue = c.schedule.age(now), p.running() && c.schedule.isOverdue(now)
 	if c.digest != nil {
 		s.Percent = c.digest.percent()

@@ -57,6 +57,11 @@ func (s *comparisonSchedule) awaitOthers(now time.Duration) {
 	s.planAt(now + max(s.pause, s.leastPause))
 }
 
+// hasten plans a comparison as soon as a repetition would come.
+func (s *comparisonSchedule) hasten(now time.Duration) {
+	s.planAt(min(s.due, now+max(s.pause, s.leastPause)))
+}
+
 func (s *comparisonSchedule) completed(now time.Duration, equal bool) {
 	s.completedAt = now
 	if equal {

@@ -105,7 +105,7 @@ func New(c Config) *Peer {
 		outbox:     outbox{members: c.Members, unmet: c.Unmet},
 		input:      raft.Input{MovedTo: c.MovedTo, SharesJournal: c.SharesJournal},
 	}
-	p.comparison.schedule = newComparisonSchedule(&c)
+	p.comparison.schedule, p.comparison.witness = newComparisonSchedule(&c), c.Raft.ID
 	p.input.IsSnapshotStale = p.isSnapshotStale
 	p.setMachine(c.Machine)
 	p.config.Machine = nil // it must not stay in memory once a snapshot has replaced it
@@ -246,6 +246,8 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.receiveDigest(ctx, from, m)
 	case message.CompareRequest:
 		p.receiveCompareRequest(ctx, m)
+	case message.RebuildRequest:
+		p.yieldToTrusted(ctx, m)
 	case journal.Saved:
 		p.input.Saved = m.Number
 		p.removeOldSnapshots(ctx, m.Number)

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -10,8 +11,9 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// A replica whose data differs from a majority's is quarantined: it stops, withholds its snapshots, and seals a file that
-// keeps it stopped after a restart. Its data stays on disk, because the majority may be wrong.
+// A replica is quarantined if its data differs from a majority of witnesses, or from the leader that an operator trusts. It
+// stops, withholds its snapshots, and seals a file that keeps it stopped after a restart. Its data stays on disk, because the
+// others may be wrong.
 //
 // An operator can have any stopped replica rebuilt. The peer then erases the replica's log, its snapshots and that file, in
 // this order, so that no crash leaves the data without the file. It continues as a damaged replica, which Raft repairs.
@@ -60,6 +62,21 @@ func (p *Peer) quarantine(ctx actors.Context) {
 	p.stopForQuarantine(ctx)
 }
 
+// yieldToTrusted follows an operator's decision about the difference that a comparison has found. The trusted replica must lead
+// first, because the leader will supply the new data. A follower that differs from it is then quarantined.
+func (p *Peer) yieldToTrusted(ctx actors.Context, q message.RebuildRequest) {
+	c := &p.comparison
+	trusted, known := c.digests[q.Trusted]
+	switch {
+	case !known || c.entry != q.Comparison || !c.differs || q.Trusted == p.config.Raft.ID:
+	case p.leadingTerm() != 0:
+		p.input.Transfer = cmp.Or(p.input.Transfer, q.Trusted)
+	case p.status.Leader == q.Trusted && trusted.hash != p.ownDigest().Hash:
+		ctx.Log().Warn("an operator trusts another replica, whose data differs", p.config.Label, "trusted", q.Trusted)
+		p.quarantine(ctx)
+	}
+}
+
 func (p *Peer) stopForQuarantine(ctx actors.Context) {
 	c := &p.comparison
 	c.stage, c.differs = message.Quarantined, true
@@ -67,7 +84,7 @@ func (p *Peer) stopForQuarantine(ctx actors.Context) {
 }
 
 func (p *Peer) quarantineReason() string {
-	return fmt.Sprintf("its data after entry %d differs from the majority's: see docs/comparing.md", p.comparison.entry)
+	return fmt.Sprintf("its data after entry %d differs from the majority's, or from a trusted replica's: see docs/comparing.md", p.comparison.entry)
 }
 
 func (p *Peer) quarantineFile() string {
@@ -93,7 +110,7 @@ func (p *Peer) receiveStopped(ctx actors.Context, m actors.Message) {
 	case actors.FileRemoved:
 		p.quarantineFileRemoved(ctx, m.Err)
 	case message.RebuildRequest:
-		if p.erasing == notErasing && p.tombstone == nil && m.Applied == p.applied {
+		if p.erasing == notErasing && p.tombstone == nil && m.Trusted == raft.None && m.Applied == p.applied {
 			ctx.Log().Warn("deleting the data of a stopped replica, which an operator has asked to rebuild", p.config.Label)
 			p.erasing = erasingLog
 			p.discardLog(ctx)

@@ -128,7 +128,7 @@ func (p *Peer) writePiece(ctx actors.Context) {
 	piece, more := nextPieceOf(c.state, c.spare, p.nextPieceBytes())
 	c.spare = nil
 	ctx.Send(p.config.Snapshots, snapshot.Write{
-		Group: p.config.Group, Snapshot: c.snapshot, Number: c.pieces, Piece: piece, Last: !more,
+		Group: p.config.Group, Snapshot: c.snapshot, Number: c.pieces, Piece: piece, Last: !more, Witness: p.comparison.witness,
 	})
 	c.pieces++
 	c.bytes += len(piece)

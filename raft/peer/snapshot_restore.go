@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -39,6 +40,7 @@ type restore struct {
 	bytes    int           // added so far
 	snapshot raft.Snapshot // from the file's header; set together with machine
 	machine  StateMachine  // nil before the last piece
+	witness  raft.ID       // from the file's header, or else the replica that has supplied the file
 }
 
 // end returns to restoreIdle, and returns the restore that has ended.
@@ -90,6 +92,7 @@ func (p *Peer) fetched(ctx actors.Context, m snapshot.Fetched) {
 			ctx.Send(p.config.Snapshots, snapshot.CancelFetch{Group: p.config.Group})
 		}
 		p.beginRestore(ctx, restoreFetched, m.Snapshot)
+		p.restore.witness = cmp.Or(p.catchUp.offered.From, p.status.Leader, p.config.Raft.ID)
 		p.maybeDropState(ctx, m.Snapshot)
 	default:
 		p.discardFetched(ctx, m.Snapshot)
@@ -106,7 +109,7 @@ func (p *Peer) discardFetched(ctx actors.Context, fetched raft.Snapshot) {
 }
 
 func (p *Peer) beginRestore(ctx actors.Context, stage restoreStage, s raft.Snapshot) {
-	p.restore = restore{stage: stage, index: s.Index, term: s.Term, restorer: p.machine.Restore()}
+	p.restore = restore{stage: stage, index: s.Index, term: s.Term, restorer: p.machine.Restore(), witness: p.config.Raft.ID}
 	p.load(ctx, 0)
 }
 
@@ -150,7 +153,7 @@ func (r *restore) add(m snapshot.Loaded) error {
 	r.bytes += len(m.Data)
 	err := r.restorer.Add(m.Data)
 	if err == nil && m.Last {
-		r.snapshot = m.Snapshot
+		r.snapshot, r.witness = m.Snapshot, cmp.Or(m.Witness, r.witness)
 		r.machine, err = r.restorer.Machine()
 	}
 	if err != nil {
@@ -205,6 +208,7 @@ func (p *Peer) install(ctx actors.Context, s *raft.Snapshot) {
 func (p *Peer) useRestored(ctx actors.Context, r *restore) {
 	s := &p.snapshots
 	p.setMachine(r.machine)
+	p.comparison.witness = r.witness
 	p.applied, p.appliedStamp = r.snapshot.Index, r.snapshot.Stamp
 	p.replaceNewest(r.snapshot.Index, r.bytes, p.estimateSnapshot())
 	s.appliedBytes, s.countedWork, s.capturedWork, p.space.retired = 0, 0, 0, 0

@@ -187,6 +187,7 @@ type header struct {
 	// byte-for-byte identical, because they were fetched from the same original.
 	copy     uint64
 	snapshot raft.Snapshot
+	witness  raft.ID // see [Write.Witness]
 }
 
 func (h header) key() key { return keyOf(h.group, h.snapshot) }
@@ -196,7 +197,8 @@ func (h header) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, formatVersion)
 	b = field.AppendNumber(b, 2, uint64(h.group))
 	b = field.AppendNumber(b, 3, h.copy)
-	return field.AppendBytes(b, 4, h.snapshot.AppendTo(nil))
+	b = field.AppendBytes(b, 4, h.snapshot.AppendTo(nil))
+	return field.AppendNumber(b, 5, uint64(h.witness))
 }
 
 // decodeHeader is the inverse of [header.appendTo].
@@ -216,6 +218,8 @@ func decodeHeader(b []byte) (header, error) {
 		case 4:
 			h.snapshot, err = raft.DecodeSnapshot(d.Bytes())
 			d.Check(err == nil)
+		case 5:
+			h.witness = raft.ID(d.Uint())
 		}
 	}
 	if !d.Failed() && version != formatVersion {

@@ -50,6 +50,8 @@ type Write struct {
 	Piece []byte
 	// Last marks the final piece.
 	Last bool
+	// Witness is the replica that has computed the state. The header keeps the value of the first piece, also in copies of the file.
+	Witness raft.ID
 }
 
 // Written answers [Write].
@@ -153,6 +155,8 @@ type Loaded struct {
 	Data []byte
 	// Last marks the final piece.
 	Last bool
+	// Witness is [Write.Witness], or zero if an earlier release has written the file.
+	Witness raft.ID
 	// Err says why there is no Data. It wraps [actors.ErrNoFile] if this node does not
 	// have the snapshot, and [actors.ErrCorrupt] if it is damaged.
 	Err error

@@ -46,7 +46,7 @@ func (mgr *Manager) write(ctx actors.Context, from actors.Ref, m Write) {
 		c = &capture{to: from, snapshot: m.Snapshot}
 		f = mgr.newFile(m.key(), c)
 		c.file = f
-		h := header{group: m.Group, copy: ctx.Rand() | 1, snapshot: m.Snapshot}
+		h := header{group: m.Group, copy: ctx.Rand() | 1, snapshot: m.Snapshot, witness: m.Witness}
 		f.pending.pieces = append(f.pending.pieces, h.appendTo(nil))
 	}
 	c.pieces++
@@ -109,7 +109,7 @@ func (mgr *Manager) load(ctx actors.Context, from actors.Ref, m Load) {
 			ctx.Send(from, answer)
 			return
 		}
-		answer.Snapshot = f.header.snapshot
+		answer.Snapshot, answer.Witness = f.header.snapshot, f.header.witness
 		number := m.Piece + 1 // the file's first piece is the header
 		switch {
 		case number == 1 && f.pieces == 1: // the state is empty
