@@ -92,13 +92,14 @@ type Controller struct {
 	goalSince time.Duration
 	deaths    deaths
 
-	nodes     map[ring.NodeID]*node // one for each member
-	copying   map[int]time.Duration // by group: how long its new replica has been catching up
-	transfers map[int]transfer      // by group
-	waits     Waits
-	rules     ruleHistory
-	balancing balancing
-	outgrew   time.Duration // how long the cluster has had too many nodes for its partition count
+	nodes       map[ring.NodeID]*node // one for each member
+	copying     map[int]time.Duration // by group: how long its new replica has been catching up
+	transfers   map[int]transfer      // by group
+	comparisons map[int]comparison    // by partition
+	waits       Waits
+	rules       ruleHistory
+	balancing   balancing
+	outgrew     time.Duration // how long the cluster has had too many nodes for its partition count
 	// handoverSince is when this controller first saw the map's outgoing master.
 	handoverSince time.Duration
 	// reportedWithheld is what the node was last sent.
@@ -124,7 +125,7 @@ func New(c Config, m ring.Map) *Controller {
 		c.MaxMoves = ring.MaxMoves
 	}
 	return &Controller{
-		config: c, m: m, transfers: map[int]transfer{}, stopTimer: func() {},
+		config: c, m: m, transfers: map[int]transfer{}, comparisons: map[int]comparison{}, stopTimer: func() {},
 		balancing: balancing{history: balance.History{Interval: c.Interval}},
 		rules:     ruleHistory{bars: map[string]bar{}},
 	}
@@ -256,6 +257,7 @@ type round struct {
 	ledger  ledger
 
 	transferBudget int // how many more leadership transfers this round may request
+	comparing      int // how many moves wait for a comparison
 
 	steps        directory.Steps
 	statesChange bool // these steps change a member's state or record its death, so the goal is outdated

@@ -30,6 +30,7 @@ type model struct {
 	m          ring.Map
 	groups     map[int]*raft.Status // the status of each group, as its leader reports it
 	waits      Waits
+	compared   map[int]raft.Index // the entry of each group's newest comparison
 	// New replicas on the node full never catch up. Leadership transfers to the node unelectable always fail.
 	full, unelectable raft.ID
 	alter             func(*wire.NodeStatus) // modifies each status reply
@@ -53,6 +54,7 @@ func newModelOf(t *testing.T, partitions int, zones ...string) *model {
 		t.Fatal(err)
 	}
 	w := &model{t: t, controller: New(Default(), m), groups: map[int]*raft.Status{}, alter: func(*wire.NodeStatus) {}}
+	w.compared = map[int]raft.Index{}
 	for p := range m.Groups() {
 		voters := convert[raft.ID](m.OwnersOf(p))
 		w.groups[p] = &raft.Status{Vote: raft.Vote{Term: 1}, Leader: voters[0], Configuration: raft.Configuration{Voters: voters}}
@@ -97,6 +99,9 @@ func (w *model) deliver(m actors.Message) {
 			w.command(c)
 		case message.ChangeRequest:
 			w.change(g, m)
+		case message.CompareRequest:
+			g.Last, g.Commit, g.Delivered = g.Last+1, g.Commit+1, g.Delivered+1
+			w.compared[wire.Partition(group)] = g.Commit
 		case message.TransferRequest:
 			w.transfers++
 			if m.To != w.unelectable {
@@ -151,6 +156,7 @@ func (w *model) status(id actors.NodeID, q wire.StatusRequest) wire.NodeStatus {
 	}
 	for p := range w.m.Groups() {
 		replica := message.Status{Group: wire.Group(p), Raft: *w.groups[p], Summary: message.Summary{Level: store.Level}}
+		replica.Comparison = message.Comparison{Entry: w.compared[p], Stage: message.Compared}
 		if replica.Raft.Leader == raft.ID(id) {
 			replica.Raft.Role = raft.Leader
 		}

@@ -20,6 +20,7 @@ type group struct {
 	healthy, broken []ring.NodeID
 	// committedEpoch is the epoch of the latest membership change that is complete and committed.
 	committedEpoch uint64
+	differs        bool // a holder has found that the replicas hold different data
 }
 
 // maxLag is how many entries a healthy replica may appear to be behind its leader. Some lag is expected, because the
@@ -30,6 +31,7 @@ func (r *round) group(p int) group {
 	g, holders := group{p: p, owners: r.m.OwnersOf(p)}, r.m.Holders(p)
 	for _, id := range holders {
 		s, _ := r.nodes[id].status.Replica(p)
+		g.differs = g.differs || s.Comparison.Differs
 		c := s.Raft.Configuration
 		if c.Settled() && s.Raft.Configured <= s.Raft.Commit {
 			g.committedEpoch = max(g.committedEpoch, c.Epoch)

@@ -94,6 +94,8 @@ func (r *round) betterLeaders(g group) []ring.NodeID {
 	remote := r.remoteReplicas(g)
 	var wanted []ring.NodeID
 	switch {
+	case g.differs && g.leader != 0 && !r.nodes[g.leader].space.isExhausted():
+		// An operator may have given the lead to the right replica, so that the others are copied from it.
 	case g.leader != 0 && r.nodes[g.leader].LeadsLast() && !slices.Contains(candidates, g.leader):
 		wanted = slices.Clone(candidates)
 		distant := r.distantFrom(g.leader, candidates)

@@ -174,6 +174,9 @@ func (r *round) beginMove(g group, incoming map[ring.NodeID]int) {
 		r.wait(g.p, fmt.Sprintf("cannot drop a healthy replica while the replica on %s is down, damaged or behind", directory.NodeNames(weak)))
 		return
 	}
+	if r.needsComparison(g, g.owners, to) && r.awaitComparison(g) {
+		return
+	}
 	if ring.SameNodes(to, target) {
 		to = target
 	}
@@ -258,6 +261,9 @@ func (r *round) awaitsTransfer(p int, coming []ring.NodeID) bool {
 // the cause, it counts a failure against that node.
 func (r *round) mustCancel(g group, voters []ring.NodeID, move ring.Move) bool {
 	coming, going, target := ring.Without(move.To, voters), ring.Without(voters, move.To), r.target(g.p)
+	if g.differs && r.needsComparison(g, voters, move.To) {
+		return true
+	}
 	for _, id := range coming {
 		n := r.nodes[id]
 		replica, _ := n.status.Replica(g.p)
