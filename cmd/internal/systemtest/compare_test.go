@@ -1,6 +1,8 @@
 package systemtest
 
 import (
+	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -42,4 +44,31 @@ func testWrongValue(t *testing.T, program string) {
 	run(cli.ExitOK, `"result":"equal"`, "node", "rebuild", "3", "--json")
 	c.awaitHealth("/readyz")
 	c.expect("GET k1", "right")
+}
+
+// testCopiedWrongValue needs a binary from buildWithBugs.
+func testCopiedWrongValue(t *testing.T, program string) {
+	c := startBuggyCluster(t, program, "--snapshot-every", "1")
+	run := func(code int, want string, args ...string) {
+		t.Helper()
+		runProgram(t, program, code, want, append(args, "--addr", c.PeerAddress(2), "--timeout", "30s")...)
+	}
+	c.awaitHealth("/readyz")
+	run(cli.ExitOK, "", "node", "avoid", "1", "2", "--wait=60s")
+	c.End(0, syscall.SIGKILL)
+	value := c.Dir(2) // only node 3 stores it wrongly
+	for _, command := range append([]string{"SET k1 " + value}, slices.Repeat([]string{"SET {k1}other " + strings.Repeat("x", 1<<20)}, 40)...) {
+		eventuallyNil(t, func() error { _, err := c.ask(2, command); return err })
+	}
+	if err := c.Start(0); err != nil {
+		t.Fatal(err)
+	}
+	c.awaitHealth("/readyz")
+
+	run(cli.ExitFailure, "nodes 1,3: ", "compare", "3")
+	run(cli.ExitFailure, "replicas with different data", "status", "--check")
+	run(cli.ExitUsage, "name the partitions with --partition", "node", "trust", "2")
+	run(cli.ExitOK, "would rebuild partition 3 on node 3 from node 2", "node", "trust", "2", "--partition", "3", "--dry-run")
+	run(cli.ExitOK, `"rebuilt":[{"partition":3,"node":1},{"partition":3,"node":3}]`, "node", "trust", "2", "--partition", "3", "--json")
+	c.expect("GET k1", value)
 }

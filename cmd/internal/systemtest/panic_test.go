@@ -51,9 +51,9 @@ type buggyCluster struct {
 	t *testing.T
 }
 
-func startBuggyCluster(t *testing.T, program string) buggyCluster {
+func startBuggyCluster(t *testing.T, program string, flags ...string) buggyCluster {
 	t.Parallel()
-	c := buggyCluster{&localCluster{Program: program, Data: t.TempDir(), HTTPPorts: true, Flags: []string{"--partitions", "4"}}, t}
+	c := buggyCluster{&localCluster{Program: program, Data: t.TempDir(), HTTPPorts: true, Flags: append(flags, "--partitions", "4")}, t}
 	if err := c.Begin(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -157,6 +157,7 @@ func TestBugsInTheStore(t *testing.T) {
 	program := buildWithBugs(t)
 
 	t.Run("a comparison finds a wrong value", func(t *testing.T) { testWrongValue(t, program) })
+	t.Run("an operator trusts the only sound replica", func(t *testing.T) { testCopiedWrongValue(t, program) })
 
 	t.Run("recover cuts the log of partition 0", func(t *testing.T) {
 		c := startBuggyCluster(t, program)

@@ -29,7 +29,7 @@ repeat them. Identify a node by its ID or its address.
 
 To add a node, start it with 'understudy serve --join'. To replace a node, add --replace.`,
 	}, newNodeList(), newNodeDrain(), newNodeRemove(), newNodeKeep(), newNodeHeal(),
-		newNodeLead(), newNodeAvoid(), newNodeAllow(), newNodeRebuild())
+		newNodeLead(), newNodeAvoid(), newNodeAllow(), newNodeRebuild(), newNodeTrust())
 }
 
 func newNodeList() *cobra.Command {

@@ -90,19 +90,21 @@ func chooseRebuilds(v status.View, node ring.NodeID, only []int) ([]int, error) 
 		return nil, fmt.Errorf("node %d has no stopped replica", node)
 	}
 	for _, p := range stopped {
-		if err := checkRepairable(v, p); err != nil {
+		if err := checkRepairable(v, p, node); err != nil {
 			return nil, err
 		}
 	}
 	return stopped, nil
 }
 
-// checkRepairable returns an error unless a partition has a leader and a majority of intact, running voters.
-func checkRepairable(v status.View, partition int) error {
+// checkRepairable returns an error unless a partition has a leader and a majority of intact, running voters without the
+// replica on a node.
+func checkRepairable(v status.View, partition int, without ring.NodeID) error {
 	mostWork := func(voters []raft.ID) bool {
 		working := 0
 		for _, id := range voters {
-			if s, answered := v.Answers[ring.NodeID(id)].Replica(partition); answered && s.Stopped == "" && !s.Raft.Damaged {
+			s, answered := v.Answers[ring.NodeID(id)].Replica(partition)
+			if answered && s.Stopped == "" && !s.Raft.Damaged && ring.NodeID(id) != without {
 				working++
 			}
 		}
@@ -112,7 +114,8 @@ func checkRepairable(v status.View, partition int) error {
 	if c := leader.Raft.Configuration; mostWork(c.Voters) && (!c.Joint() || mostWork(c.Outgoing)) {
 		return nil
 	}
-	return fmt.Errorf("%s has no leader with a working majority to copy from: see 'understudy status'", ring.GroupName(partition))
+	return fmt.Errorf("%s has no leader with a working majority to copy from, apart from node %d: see 'understudy status'",
+		ring.GroupName(partition), without)
 }
 
 // rebuild has one replica erased, and waits for its repair.
@@ -129,7 +132,7 @@ func (r replicaRun) rebuild(ctx context.Context, node ring.NodeID, partition int
 			obstacle = nil
 			return ""
 		}
-		obstacle = checkRepairable(v, partition)
+		obstacle = checkRepairable(v, partition, node)
 		switch {
 		case obstacle != nil:
 		case !hosted:
