@@ -3493,6 +3493,26 @@
   bug: a replica names the entry before the one that panicked
   scenarios: [store-bugs]
   checks: [panics-are-contained]
+- id: CP08
+  bug: a copy counts as a second witness
+  scenarios: [store-bugs]
+  checks: [sound-replicas-stay]
+- id: CP09
+  bug: a copy becomes a witness when it restarts
+  scenarios: [store-bugs]
+  checks: [sound-replicas-stay]
+- id: CP10
+  bug: a move drops a healthy replica without a comparison
+  scenarios: [damaged-replicas]
+  checks: [damage-is-contained]
+- id: CP11
+  bug: a comparison omits scripts and settings
+  scenarios: [store-bugs]
+  checks: [damage-is-contained]
+- id: CP12
+  bug: a copy stays a copy after all replicas were found equal
+  scenarios: [store-bugs, damaged-replicas]
+  checks: [damage-is-contained]
 - id: AR14
   bug: the pages of a log list no flush
   scenarios: [archives]

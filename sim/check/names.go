@@ -334,9 +334,11 @@ const (
 	StateEquality = "replicas-agree"
 	// DivergedStop: a replica whose state differs from the majority's stops within 256 entries, and no other replica stops.
 	DivergedStop = "diverged-replicas-stop"
-	// SoundNotAccused: only a damaged replica is quarantined, and only by a majority.
+	// SoundNotAccused: only a damaged replica is quarantined, even if its copies are a majority.
 	SoundNotAccused = "sound-replicas-stay"
-	// DamageContained: a replica with damaged memory is quarantined until an operator has it rebuilt.
+	// DamageContained: damaged memory is found before a move drops a sound replica, and an operator can have the damaged replicas rebuilt.
+	//
+	// A damaged replica must be quarantined, unless a replica has fetched a snapshot since all were found equal.
 	DamageContained = "damage-is-contained"
 	// PanicsContained: a panic in a store stops only its partition, and loses nothing.
 	PanicsContained = "panics-are-contained"

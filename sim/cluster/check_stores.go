@@ -22,6 +22,7 @@ type observedMachine struct {
 	node     check.Node
 	monitor  *monitor
 	restored bool       // it was restored from a snapshot, and nothing was applied since
+	damaged  bool       // that snapshot was affected by a [damage]
 	counts   workCounts // after the last entry
 	applyPace
 }
@@ -82,7 +83,6 @@ func (a Applied) String() string { return fmt.Sprintf("%v applies %v", check.Gro
 // Apply applies e and reports the resulting state to the checks.
 func (m *observedMachine) Apply(e raft.Entry) []byte {
 	m.panicIfFatal(e)
-	m.damage()
 	m.beginEntry(e)
 	applied := func() {}
 	if m.group != check.DirectoryGroup && int(e.Index) > m.monitor.consensus.Committed(m.group) && e.Kind == raft.Command {
@@ -97,6 +97,9 @@ func (m *observedMachine) Apply(e raft.Entry) []byte {
 }
 
 func (m *observedMachine) beginEntry(e raft.Entry) {
+	if d := m.monitor.storeFaults.damage; d != nil && d.group == m.group {
+		d.holders[actors.NodeID(m.node)] = m.damaged
+	}
 	if m.restored {
 		m.restored = false
 		m.monitor.consensus.Restored(m.group, m.node, e.Index-1, m.hashAfter(e.Index-1))
@@ -191,27 +194,40 @@ type digester interface{ Digest() uint64 }
 
 // compareDigest periodically reports the hash of the machine's whole state to the checks.
 func (m *observedMachine) compareDigest(i raft.Index) {
-	if d, can := m.StateMachine.(digester); can && i%compareEvery == 0 && m.comparable(i) && !m.isChosenForDamage() {
+	if d, can := m.StateMachine.(digester); can && i%compareEvery == 0 && m.comparable(i) && !m.damaged {
 		m.monitor.consensus.StateHashed(m.group, m.node, i, d.Digest())
 	}
 }
 
 // Restore wraps the restorer, so that the restored machine is observed too.
 func (m *observedMachine) Restore() peer.Restorer {
-	return observedRestorer{m.StateMachine.Restore(), m}
+	r := &observedRestorer{Restorer: m.StateMachine.Restore(), old: m}
+	if d := m.monitor.storeFaults.damage; d != nil && d.group == m.group {
+		r.damage = d
+	}
+	return r
 }
 
 type observedRestorer struct {
 	peer.Restorer
 	old *observedMachine
+	// damage, unless it is nil, needs the whole state at once.
+	damage *damage
+	state  []byte
 }
 
-// Add passes a piece of the snapshot on.
-func (r observedRestorer) Add(piece []byte) error { return r.mustSucceed(r.Restorer.Add(piece)) }
+// Add passes a piece of the snapshot on, or keeps it for the damage.
+func (r *observedRestorer) Add(piece []byte) error {
+	if r.damage != nil {
+		r.state = append(r.state, piece...)
+		return nil
+	}
+	return r.mustSucceed(r.Restorer.Add(piece))
+}
 
 // mustSucceed fails the run if a snapshot cannot be restored. The disk's checksums catch damage before a piece gets
 // here, so the state machine has written what it cannot read. The replica stops, which other checks notice much later.
-func (r observedRestorer) mustSucceed(err error) error {
+func (r *observedRestorer) mustSucceed(err error) error {
 	m := r.old
 	if err != nil {
 		m.monitor.report(check.Violation{
@@ -223,8 +239,14 @@ func (r observedRestorer) mustSucceed(err error) error {
 }
 
 // Machine returns the restored machine, wrapped in an observedMachine.
-func (r observedRestorer) Machine() (peer.StateMachine, error) {
+func (r *observedRestorer) Machine() (peer.StateMachine, error) {
 	m := *r.old
+	if r.damage != nil {
+		r.state, m.damaged = r.damage.load(actors.NodeID(m.node), r.state)
+		if err := r.Restorer.Add(r.state); err != nil {
+			return nil, r.mustSucceed(err)
+		}
+	}
 	var err error
 	m.StateMachine, err = r.Restorer.Machine()
 	m.restored, m.counts = true, workCounts{}

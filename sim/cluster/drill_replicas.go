@@ -65,10 +65,9 @@ type storeFaults struct {
 	corruptedAt raft.Index
 	// poisoned is a key. A command that stores a collection there panics.
 	poisoned string
-	// damaged is the replica in whose memory corruptValue replaces soundValue. isDamaged says that this has happened.
-	damaged   replicaID
-	isDamaged bool
-	// askers counts the clients that have asked that replica for its snapshot.
+	// damage is nil unless a drill damages the memory of a replica.
+	damage *damage
+	// askers counts the clients that have asked a quarantined replica for its snapshot.
 	askers actors.NodeID
 	// fatal makes stores panic at fatalValue, which they last did at the index fatalAt.
 	fatal   bool

@@ -59,7 +59,7 @@ type comparisonID struct {
 // digestSent checks that all sound replicas compute the same digest, even if their digests never meet.
 func (o *monitor) digestSent(e *sim.Event, m peer.Digest) {
 	id := comparisonID{groupOf(e.From.Name), m.Entry}
-	if o.storeFaults.damaged == (replicaID{id.group, e.Node}) {
+	if o.storeFaults.damage.affects(replicaID{id.group, e.Node}) {
 		return
 	}
 	if first, known := o.digests[id]; known && first != m.Hash {
@@ -72,7 +72,7 @@ func (o *monitor) digestSent(e *sim.Event, m peer.Digest) {
 
 // replicaQuarantined checks that a replica which withholds its snapshots was damaged.
 func (o *monitor) replicaQuarantined(id replicaID) {
-	if id != o.storeFaults.damaged {
+	if !o.storeFaults.damage.affects(id) {
 		o.fail(check.SoundNotAccused, check.Node(id.node), fmt.Sprintf("%v: the sound replica on node %v was quarantined", id.group, id.node))
 	}
 }

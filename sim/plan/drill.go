@@ -14,7 +14,7 @@ const (
 	Panic Drill = "panic"
 	// StorePanic makes a write panic where nothing rolls it back.
 	StorePanic Drill = "store-panic"
-	// DamagedMemory changes a value in the memory of one replica. A comparison must find that replica.
+	// DamagedMemory damages the state of one replica, and may copy the damage to others. A comparison must find it.
 	DamagedMemory Drill = "damaged-memory"
 	// EarlyCommands makes a leader log commands above the feature level of its store.
 	EarlyCommands Drill = "early-commands"
