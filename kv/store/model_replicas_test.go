@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"math"
 	"reflect"
 	"slices"
@@ -119,7 +120,23 @@ func (g *modelGroup) commit(e modelEntry) Reply {
 	g.compareStates(g.OneIn(3))
 	g.checkLoans()
 	g.checkEntry(before, e, reply, events)
+	if len(g.log)%3 == 0 {
+		g.checkComparable(before)
+	}
 	return reply
+}
+
+// checkComparable requires that every change of replicated state changes what a comparison hashes, except for remembered
+// replies and [Store.Hash]. The reference replica shows that a snapshot has all of that state, so the two must be equal
+// once the store has lost those exceptions.
+func (g *modelGroup) checkComparable(s *Store) {
+	s.hash = 0
+	for _, session := range s.sessions.byKey {
+		maps.DeleteFunc(session.replies, func(_ uint64, reply []byte) bool { return !isPiece(reply) })
+	}
+	if want, got := all(s.Snapshot(), 1<<20), all(s.ComparableSnapshot(), 1<<20); !bytes.Equal(got, want) {
+		g.fail("a comparison does not cover the state: %s", difference(got, want))
+	}
 }
 
 func (g *modelGroup) compareReplies(replica string, got, want []byte) {
