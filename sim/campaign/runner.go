@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -186,6 +187,8 @@ func (r Runner) runOne(ctx context.Context, i int) (Outcome, error) {
 	began, env := time.Now(), r.Environment.Until(ctx)
 	p := r.Work.Plan(run)
 	report := env.Run(p)
+	drawn := plan.Exemptions(r.Work.Scenarios[run.Scenario].Scenario, run.Seed)
+	report.Exemptions = slices.Compact(slices.Sorted(slices.Values(slices.Concat(report.Exemptions, drawn))))
 	o := NewOutcome(run, report, time.Since(began))
 	if ctx.Err() != nil || !Repeats(i, r.Repeat) {
 		return o, nil

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -57,17 +58,18 @@ func (c *Consensus) checkStamp(g *group, before committedEntry, e raft.Entry) {
 		c.violate(StampsAscend, g, "index %d, the first entry of term %d, has timestamp %d, too soon after the previous timestamp %d",
 			e.Index, e.Term, e.Stamp, before.stamp)
 	}
-	if c.Clock == nil || c.now() >= clockDistrust {
+	if c.Clock == nil {
 		return
 	}
 	now := raft.Stamp(c.now())
 	if e.Index == 1 {
 		ahead := func(n Node) bool { return c.Clock(n) > c.Epoch+now+maxStampAhead }
 		if quorum(g.configurations[0].configuration, ahead) {
+			c.Exemptions.Note(exempt.TrustedWrongClocks)
 			c.Epoch = anyStamp // most clocks were wrong from the start, so no replica could know the true time
 		}
 	}
-	if e.Stamp > c.Epoch+now+maxStampAhead {
+	if e.Stamp > c.Epoch+now+maxStampAhead && !c.Exemptions.Excuses(exempt.TrustedWrongClocks, c.now() >= clockDistrust) {
 		c.violate(StampsKeepTime, g, "the timestamp of index %d is %v ahead of the true time",
 			e.Index, time.Duration(e.Stamp-c.Epoch-now))
 	}

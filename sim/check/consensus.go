@@ -8,6 +8,7 @@ import (
 	"sort"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -23,6 +24,8 @@ type Consensus struct {
 	Clock func(Node) raft.Stamp
 	// Epoch is the true wall-clock time at the start of the run.
 	Epoch raft.Stamp
+	// Exemptions, unless nil, records what this check and the checks that are built on it have excused.
+	Exemptions *exempt.Tally
 
 	now     func() time.Duration
 	report  func(Violation)
@@ -431,14 +434,14 @@ func (c *Consensus) NewestTerm(id Group) (t raft.Term) {
 // names a lagging member. Members whose disk was wiped are ignored.
 func (c *Consensus) Converged(id Group) error { return c.ConvergedExcept(id) }
 
-// ConvergedExcept is like [Consensus.Converged], but also ignores the exempt members.
-func (c *Consensus) ConvergedExcept(id Group, exempt ...Node) error {
+// ConvergedExcept is like [Consensus.Converged], but also ignores the given members.
+func (c *Consensus) ConvergedExcept(id Group, ignored ...Node) error {
 	g := c.groups[id]
 	for _, n := range c.Configuration(id).Members() {
-		if c.wiped[n] || slices.Contains(exempt, n) {
+		if slices.Contains(ignored, n) {
 			continue
 		}
-		if applied := g.image(n).applied; int(applied) != len(g.committed) {
+		if applied := g.image(n).applied; int(applied) != len(g.committed) && !c.Exemptions.Excuses(exempt.WipedMember, c.wiped[n]) {
 			return fmt.Errorf("node %d has applied the log of %v only up to entry %d of %d", n, id, applied, len(g.committed))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
@@ -23,6 +24,8 @@ type Contract struct {
 	// SessionTTL is how long stores keep an idle session. In a cluster that is younger than this, no session can have
 	// expired.
 	SessionTTL time.Duration
+	// Exemptions, unless nil, records what the checks have excused.
+	Exemptions *exempt.Tally
 
 	now      func() time.Duration
 	report   func(Violation)
@@ -275,7 +278,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 			c.violate(ExactlyOnce, g, "command %v was answered as a duplicate at index %d, but it had never run", id, e.Index)
 		}
 		mayPop := slices.ContainsFunc(run.Ops, func(op store.Op) bool { return op.Kind == store.Do || op.IsScript() })
-		if mayPop && cmd.index > c.abandoned[id.session] {
+		if mayPop && !c.Exemptions.Excuses(exempt.AbandonedReply, cmd.index <= c.abandoned[id.session]) {
 			c.violate(ExactlyOnce, g, "the reply to command %v was discarded at index %d, although it may contain popped elements", id, e.Index)
 		}
 		cmd.forgotten = true
@@ -369,7 +372,8 @@ func (o *Operation) Answered(results []store.Result) {
 	for _, r := range results {
 		o.client.newestStamp = max(o.client.newestStamp, raft.Stamp(r.Version))
 	}
-	if o.write && !o.ambiguous {
+	hasRun := func(p part) bool { return o.contract.commands[p.commandID].index != 0 }
+	if o.write && !o.contract.Exemptions.Excuses(exempt.IdenticalCalls, o.ambiguous && slices.ContainsFunc(slices.Concat(o.sent, o.reduced), hasRun)) {
 		o.mustHaveRun(results)
 	}
 }
@@ -417,7 +421,7 @@ func (o *Operation) Failed() {
 // deadline.
 func (o *Operation) Refused() {
 	o.close()
-	if !o.write || o.ambiguous {
+	if !o.write || o.contract.Exemptions.Excuses(exempt.IdenticalCalls, o.ambiguous) {
 		return
 	}
 	for _, id := range o.sent {
@@ -459,7 +463,8 @@ func (o *Operation) mustUseItsTime() {
 		cmd := o.contract.commands[p.commandID]
 		return cmd != nil && (cmd.forgotten || (mayExpire && cmd.refused == store.SessionExpired))
 	}
-	if left := o.deadline - o.contract.now(); left > 0 && !slices.ContainsFunc(slices.Concat(o.sent, o.reduced), forgotten) {
+	left := o.deadline - o.contract.now()
+	if left > 0 && !o.contract.Exemptions.Excuses(exempt.ForgottenSession, slices.ContainsFunc(slices.Concat(o.sent, o.reduced), forgotten)) {
 		o.violate(TriedToTheEnd, 0, "gave up %v before its deadline\nrequest: %v", left, o.ops)
 	}
 }

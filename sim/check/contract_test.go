@@ -55,6 +55,11 @@ func TestContractChecksCanFail(t *testing.T) {
 			d.apply(a, store.Applied, written(10)...)
 			d.apply(a, store.Applied, written(20)...)
 		}},
+		"one of two identical writes is acknowledged, and neither has run": {check.AcknowledgedDecided, func(d *contractTest) {
+			o := d.ask("a", 1)
+			d.ask("a", 2)
+			o.Answered(written(10))
+		}},
 		"two commands have one number": {check.ExactlyOnce, func(d *contractTest) {
 			d.apply(a, store.Applied, written(10)...)
 			d.apply(b, store.Applied, written(10)...)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -261,7 +262,7 @@ func (c *Controller) mustNoticeAbsence(n Node, v *view) {
 // responsive reports whether the process of n has run at normal speed for a while, regardless of its disk.
 func (c *Controller) responsive(n Node) bool {
 	p := c.detector.protocol
-	return !p.absent[n] && !p.slow[n] && !c.detector.recent(p.since[n])
+	return !p.absent[n] && !c.detector.recent(p.since[n]) && !p.excuses(exempt.SlowController, p.slow.since(n, p.now()-memory))
 }
 
 // mustCallOffLateMoves checks at the end of a status round that the controller cancels overdue moves. The time limit of

@@ -3,6 +3,7 @@ package check
 import (
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -59,7 +60,7 @@ func (d *Detector) Unfit(n Node) { d.unfit[n] = d.protocol.now() }
 // Tick must be called at least twice per election timeout.
 func (d *Detector) Tick() {
 	for _, member := range d.directory.newest.Members {
-		if n := Node(member.ID); !d.suspect(n) && !member.LeftBehind {
+		if n := Node(member.ID); !d.suspect(n, d.wasSlow) && !member.LeftBehind {
 			d.baselines[n] = baseline{d.protocol.now(), member.Downtime}
 		}
 	}
@@ -76,8 +77,9 @@ func (d *Detector) StepsProposed(s directory.Steps) {
 		old, _ := m.Member(next.ID)
 		base := d.baselines[n]
 		most := base.downtime + time.Duration(maxRate*float64(now-base.at)) + unrecorded(m.Settings.Grace)
+		isUnfounded := next.Down && !old.Down && !d.suspect(n, func(Node) bool { return false })
 		switch {
-		case next.Down && !old.Down && !d.suspect(n):
+		case isUnfounded && !d.protocol.excuses(exempt.SlowNode, d.suspect(n, d.wasSlow)):
 			d.directory.violate(WitnessesNeeded, n, "node %d was marked down although it has been serving for %v and at most one node could not reach it", n, memory)
 		case next.Downtime > max(most, old.Downtime):
 			d.directory.violate(GraceKept, n, "node %d has a downtime of %v, but it had only %v when it was last healthy, %v ago", n, next.Downtime, base.downtime, now-base.at)
@@ -88,9 +90,9 @@ func (d *Detector) StepsProposed(s directory.Steps) {
 }
 
 // suspect reports whether a controller may have a reason to mark n down. It has one if n itself had a problem, or n's
-// links to two other nodes had, or its link to the only node that can be a witness.
-func (d *Detector) suspect(n Node) bool {
-	if !d.steady(n) || d.recent(d.unfit[n]) {
+// links to two other nodes had, or its link to the only node that can be a witness. A node for which isSlow is true has a problem.
+func (d *Detector) suspect(n Node, isSlow func(Node) bool) bool {
+	if !d.steady(n) || isSlow(n) || d.recent(d.unfit[n]) {
 		return true
 	}
 	possible, witnesses := 0, 0
@@ -102,18 +104,20 @@ func (d *Detector) suspect(n Node) bool {
 		if member.State == ring.Active {
 			possible++
 		}
-		if !d.gone(o) && !(d.steady(o) && d.works(link{n, o}) && d.works(link{o, n})) {
+		if !d.gone(o) && !(d.steady(o) && !isSlow(o) && d.works(link{n, o}) && d.works(link{o, n})) {
 			witnesses++
 		}
 	}
 	return witnesses >= min(2, possible, len(d.directory.newest.DirectoryOwners))
 }
 
-// steady reports whether n has run at normal speed for at least the duration memory.
+// steady reports whether n has run for at least the duration memory.
 func (d *Detector) steady(n Node) bool {
 	since, started := d.protocol.since[n]
-	return started && !d.recent(since) && !d.protocol.absent[n] && !d.protocol.exempt[n]
+	return started && !d.recent(since) && !d.protocol.absent[n]
 }
+
+func (d *Detector) wasSlow(n Node) bool { return d.protocol.wasSlow(n, memory) }
 
 // gone reports whether n has been down for at least the duration memory.
 func (d *Detector) gone(n Node) bool { return d.protocol.absent[n] && !d.recent(d.protocol.since[n]) }

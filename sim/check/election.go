@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -23,6 +24,7 @@ func (r *replica) noteReceived(m *raft.Message, now time.Duration, mayBeIgnored 
 	r.noteStale(m)
 	if r.quiesced && m.Kind != raft.Quiesce && !(r.stale && m.From == r.lastLeader) {
 		r.quiesced, r.leaderContact, r.waitsSince = mayBeIgnored, now, now // as if it had just heard from its leader
+		r.mayBeAwake = mayBeIgnored
 	}
 	if m.Kind != raft.RequestPreVote {
 		r.waitsSince = now
@@ -58,7 +60,9 @@ func (r *replica) noteStale(m *raft.Message) {
 func (r *replica) noteSent(m *raft.Message, now time.Duration) {
 	switch {
 	case m.Kind == raft.AcceptQuiesce:
-		r.quiesced, r.lastLeader, r.quiescedAt = true, m.To, now
+		r.quiesced, r.mayBeAwake, r.lastLeader, r.quiescedAt = true, false, m.To, now
+	case m.Kind == raft.AcceptHeartbeat && r.mayBeAwake && !r.stale:
+		r.quiesced = false
 	case m.Kind == raft.RequestPreVote || m.Kind == raft.RequestVote:
 		r.waitsSince, r.quiescedGroup, r.quiesced = now, false, false
 	case fromLeader(m):
@@ -95,11 +99,16 @@ func (p *Protocol) mustCampaign(r *replica) {
 	if r.quiesced {
 		since, limit = max(r.waitsSince, r.quiescedAt, *p.packets.At(r.id, r.lastLeader)), atMost(3*p.election+slack)
 	}
-	if p.now()-since <= limit || r.quiescedGroup || r.isOwnQuorum() || !r.isVoter() {
+	isLateIfAwake := r.quiesced && r.mayBeAwake && p.now()-r.waitsSince > atMost(2*p.election)
+	isLate := p.now()-since > limit
+	if (!isLate && !isLateIfAwake) || r.quiescedGroup || r.isOwnQuorum() || !r.isVoter() {
+		return
+	}
+	if p.excuses(exempt.IgnoredWakeUp, !isLate) || p.excusesSlow(r.id, limit) {
 		return
 	}
 	r.waitsSince = p.now() // report it only once
-	if p.mayAskNoVoter(r) {
+	if p.excuses(exempt.UnmetVoters, p.mayAskNoVoter(r)) {
 		return
 	}
 	p.violate(SilenceEnds, r, "is a voter and has not heard from a leader since %v, but has not started an election", since)
@@ -158,7 +167,7 @@ func (p *Protocol) mustWaitAfterVote(r *replica, m raft.Message) {
 	if r.leaderContact >= r.votedAt && r.suspectsLeader() {
 		return
 	}
-	if end := r.votedAt + atLeast(p.election); !p.exempt[r.id] && r.votedAt > 0 && p.now() < end {
+	if end := r.votedAt + atLeast(p.election); r.votedAt > 0 && p.now() < end && !p.excusesSlow(r.id, p.election) {
 		p.violate(VotersWait, r, "started an election for term %d too soon after the request at %v for which it granted its vote",
 			m.Term, r.votedAt)
 	}
@@ -240,13 +249,21 @@ func (p *Protocol) mustBeFreeToVote(r *replica, m raft.Message) {
 	first := slices.IndexFunc(all, func(q request) bool {
 		return q.Forced || r.answered.at == 0 || q.at < r.answered.at || max(q.at, min(p.busyUntil[r.id], p.now())) >= free
 	})
-	if first < 0 && !p.exempt[r.id] {
+	if first < 0 && !p.excusesLateHandling(r, m, all[0].at, free) {
 		p.violate(VoteLeasesKept, r, "sent %v to node %d for a request made at %v, although it had acknowledged its leader at %v",
 			m.Kind, m.To, all[0].at, r.answered.at)
 	}
 	if m.Kind == raft.GrantVote {
 		r.votedAt = max(r.votedAt, all[max(first, 0)].at)
 	}
+}
+
+// excusesLateHandling reports whether a slow node may have handled a request only when it was free to vote. Even the slowest node
+// must not send a vote before that time has come on its own clock. A pre-vote does not identify its request, so a late pre-vote
+// may answer an earlier request.
+func (p *Protocol) excusesLateHandling(r *replica, m raft.Message, asked, free time.Duration) bool {
+	earliest := r.answered.at + time.Duration(float64(free-r.answered.at)/(1+float64(p.fastestClock[r.id])/1e6))
+	return (m.Kind == raft.GrantPreVote || p.now() >= earliest) && p.excusesSlow(r.id, p.now()-min(asked, r.answered.at))
 }
 
 // SpaceGranted does nothing.
@@ -258,11 +275,13 @@ func (p *Protocol) SpaceGranted(Group, Node) {}
 // left, a single unjustified refusal can leave the group without a leader.
 func (p *Protocol) mustHaveReasonToRefuse(r *replica, m raft.Message) {
 	all := r.takeVoteRequests(m, p.now())
-	if len(all) == 0 || p.exempt[r.id] || !r.canVote() ||
-		slices.ContainsFunc(all, func(q request) bool { return p.mayRefuse(r, q, m) }) {
+	if len(all) == 0 || !r.canVote() || slices.ContainsFunc(all, func(q request) bool { return p.mayRefuse(r, q, m) }) {
 		return
 	}
 	q := all[len(all)-1]
+	if p.excusesSlow(r.id, p.now()-all[0].at+atMost(p.election)) {
+		return
+	}
 	p.violate(RefusalsReasoned, r, "rejected a vote (%v to node %d) although it is free to vote, is undamaged, and its log is not ahead of %d@%d",
 		m.Kind, m.To, q.Index, q.LogTerm)
 }
@@ -314,7 +333,7 @@ func (r *replica) forgetStaleSenders(m *raft.Message) {
 func (p *Protocol) mustTellTerm(r *replica) {
 	for _, s := range r.staleSenders {
 		learned := r.group.image(s.node).vote.Term > s.term // another replica has told it
-		if !learned && p.now()-s.at > atMost(p.election) {
+		if !learned && p.now()-s.at > atMost(p.election) && !p.excusesSlow(r.id, atMost(p.election)) {
 			p.violate(OldTermsTold, r, "received %v with the old term %d from node %d at %v, but did not reply with its newer term",
 				s.kind, s.term, s.node, s.at)
 			r.staleSenders = nil

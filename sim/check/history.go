@@ -11,6 +11,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -32,6 +33,8 @@ type History struct {
 	KeysMove bool
 	// ExactWatches says that the stores remember all removals, so a watch of an absent key in database 0 fails only after a write.
 	ExactWatches bool
+	// Exemptions, unless nil, records what the check has excused.
+	Exemptions *exempt.Tally
 
 	layout    ring.Layout // zero until keys have moved
 	layouts   []layoutChange

@@ -1,11 +1,13 @@
 package check
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -63,7 +65,8 @@ func (p *Protocol) checkLeader(r *replica, m *raft.Message) {
 // mustHearFollowers checks that a leader steps down if it has received nothing for longer than the other replicas need
 // to elect a new leader.
 func (p *Protocol) mustHearFollowers(r *replica, m *raft.Message) {
-	if silence := p.now() - r.followerContact; silence > atMost(p.election) && !p.exempt[r.id] && !r.isOwnQuorum() {
+	silence, limit := p.now()-r.followerContact, atMost(p.election)
+	if silence > limit && !r.isOwnQuorum() && !p.excusesSlow(r.id, limit) {
 		r.followerContact = p.now() // report it only once
 		p.violate(LonelyLeaders, r, "is still leader of term %d although it has not heard from any other replica for %v", m.Term, silence)
 	}
@@ -84,19 +87,22 @@ func (p *Protocol) mustBeElected(r *replica, m *raft.Message) {
 // holds it. Until then, the leader cannot answer reads or change the membership.
 func (p *Protocol) mustCommit(r *replica, l *leadership, m *raft.Message) {
 	t := &r.lead
-	if t.committed || p.exempt[r.id] {
+	if t.committed {
 		return
+	}
+	isOverdue := func(since time.Duration) bool {
+		return p.now()-since > atMost(p.election) && !p.excusesSlow(r.id, atMost(p.election))
 	}
 	first := r.firstEntry(l, m.Term)
 	switch {
 	case first > 0 && m.Commit >= first:
 		t.committed = true
-	case first == 0 && p.now()-l.began > atMost(p.election):
+	case first == 0 && isOverdue(l.began):
 		t.committed = true // report it only once
 		p.violate(LeadersCommit, r, "has been leader of term %d since %v, but has not appended an entry in that term", m.Term, l.began)
 	case first > 0 && t.quorumSince == 0 && r.knowsQuorum(first):
 		t.quorumSince = p.now()
-	case t.quorumSince > 0 && p.now()-t.quorumSince > atMost(p.election):
+	case t.quorumSince > 0 && isOverdue(t.quorumSince):
 		t.committed = true
 		p.violate(LeadersCommit, r, "knew by %v that a majority has entry %d, the first of term %d, but has not committed it",
 			t.quorumSince, first, m.Term)
@@ -190,13 +196,14 @@ func (g *group) holdsEntry(m *image, e entryID) bool {
 // catch-up rounds of one election timeout each. Otherwise the group stalls when it loses another voter. The check knows
 // when a configuration was created only as long as it is not on the leader's disk yet.
 func (p *Protocol) mustPromoteCaughtUp(r *replica, before, next raft.Configuration, e raft.Entry) {
-	if p.exempt[r.id] || r.group.image(r.id).last() >= e.Index {
+	if r.group.image(r.id).last() >= e.Index {
 		return
 	}
 	old := r.logEndAt(e.Term, p.now()-2*atMost(p.election))
 	for _, n := range next.Voters {
 		joins := !before.Votes(n) && n != r.id
-		if has := r.group.image(n).newest().last(); joins && has < old && p.replica(r.group.id, n).canVote() {
+		has := r.group.image(n).newest().last()
+		if joins && has < old && p.replica(r.group.id, n).canVote() && !p.excusesSlow(r.id, 2*atMost(p.election)) {
 			p.violate(JoinersKeepUp, r, "promoted node %d to voter while that node's log ended at %d; the leader's log had reached %d two election timeouts earlier",
 				n, has, old)
 		}
@@ -237,7 +244,7 @@ func (r *replica) logEndAt(term raft.Term, at time.Duration) (last raft.Index) {
 // begins in that time is sent within another election timeout, or the leader steps down.
 func (p *Protocol) mustNotNeedAbsent(r *replica, next raft.Configuration, at raft.Index) {
 	there := func(n Node) bool { return !p.absent[n] || p.now()-p.since[n] < atMost(2*p.election) }
-	if !p.exempt[r.id] && !quorum(next, there) {
+	if !quorum(next, there) && !p.excusesSlow(r.id, atMost(2*p.election)) {
 		p.violate(ChangesNeedLiving, r, "started the membership change in entry %d to %v, which has no quorum without nodes that are down",
 			at, next)
 	}
@@ -250,10 +257,10 @@ func (p *Protocol) mustTellRemoved(r *replica, l *leadership, m *raft.Message) {
 		return n == m.To || (p.MayNotSend != nil && p.MayNotSend(r.id, n))
 	})
 	switch {
-	case len(l.removed) == 0 || m.Kind != raft.Heartbeat || p.now()-l.removedAt < slack || p.exempt[r.id]:
+	case len(l.removed) == 0 || m.Kind != raft.Heartbeat || p.now()-l.removedAt < slack:
 	case l.removalRound == 0:
 		l.removalRound = m.Round
-	case m.Round > l.removalRound:
+	case m.Round > l.removalRound && !p.excusesSlow(r.id, slack):
 		p.violate(LeaversTold, r, "removed nodes %d at %v, but has not notified them", l.removed, l.removedAt)
 		l.removed = nil
 	}
@@ -312,6 +319,10 @@ func (p *Protocol) noteHandover(r *replica, m *raft.Message, told time.Duration)
 	}
 }
 
+// recoveryElections is how many election timeouts the replicas get to catch up after a restart or a fault, before a handover
+// relies on them.
+const recoveryElections = 5
+
 // LeadershipHandedOver records that n, which is about to be stopped, has reported that its handover is complete. The
 // argument kept is the number of groups for which it found no successor.
 func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
@@ -320,7 +331,9 @@ func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
 		return
 	}
 	delete(p.handedOver, n)
-	if without := p.withoutSuccessor(n); kept > without && !p.faults && !p.exempt[n] {
+	without, lookBack := p.withoutSuccessor(n), p.now()-cmp.Or(p.leaving[n], p.now())+recoveryElections*p.election
+	wasFaulty := p.faults > 0 || (p.faultEnded > 0 && p.now()-p.faultEnded <= lookBack)
+	if kept > without && !p.excuses(exempt.HandoverUnderFault, wasFaulty) && !p.excusesSlow(n, lookBack) {
 		p.report(Violation{
 			Check: LeaversHandOver, At: p.now(), About: About{Node: n},
 			Text: fmt.Sprintf("node %d is shutting down but still leads %d groups; only %d of its groups lack enough stable replicas to take over",
@@ -333,7 +346,9 @@ func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
 // is itself shutting down would hand them back. The only member of a group may lead it without sending any message that
 // the checks see.
 func (p *Protocol) withoutSuccessor(n Node) (count int) {
-	there := func(o Node) bool { return o == n || (!p.absent[o] && p.now()-p.since[o] > 5*p.election) }
+	there := func(o Node) bool {
+		return o == n || (!p.absent[o] && p.now()-p.since[o] > recoveryElections*p.election)
+	}
 	for id := range p.consensus.groups { // any order: the result is a count or a sum
 		c := p.consensus.Configuration(id)
 		if !c.Has(n) && p.find(id, n) == nil {
@@ -343,7 +358,7 @@ func (p *Protocol) withoutSuccessor(n Node) (count int) {
 			_, leaves := p.leaving[Node(id)]
 			return Node(id) != n && there(Node(id)) && !leaves
 		}
-		if !quorum(c, there) || !slices.ContainsFunc(c.Voters, canLead) || p.hadNoTime(id, n) {
+		if !quorum(c, there) || !slices.ContainsFunc(c.Voters, canLead) || p.excuses(exempt.InterruptedHandover, p.hadNoTime(id, n)) {
 			count++
 		}
 	}
@@ -365,18 +380,22 @@ func (p *Protocol) hadNoTime(id Group, n Node) bool {
 // mustStayHandedOver checks that a node leads no group after it has reported that its handover is complete. The node is
 // excused if it won an election just before, and may not have known yet.
 func (p *Protocol) mustStayHandedOver(r *replica, l *leadership) {
-	if said, left := p.handedOver[r.id]; left && l.began < said-slack && !p.exempt[r.id] {
+	if said, left := p.handedOver[r.id]; left && l.began < said-slack && !p.excusesSlow(r.id, p.now()-l.began) {
 		p.violate(LeaversHandOver, r, "reported at %v that it no longer leads any group, but has been leader since %v", said, l.began)
 		delete(p.handedOver, r.id)
 	}
 }
 
-// DiskStuck records that the disk of n has stopped completing operations. From then on n is exempt from the timing
-// checks, except that it must give up its leaderships.
-func (p *Protocol) DiskStuck(n Node) { p.exempt[n], p.stuck[n] = true, true }
+// DiskStuck records that the disk of n has stopped completing operations. Until [Protocol.DiskResumed], n counts as slow,
+// but it must give up its leaderships.
+func (p *Protocol) DiskStuck(n Node) {
+	p.stalled.begin(n)
+	p.stuck[n] = true
+}
 
 // DiskResumed records that the disk of n works again.
 func (p *Protocol) DiskResumed(n Node) {
+	p.stalled.end(n, p.now())
 	delete(p.stuck, n)
 	for _, r := range p.order {
 		if r.id == n {
@@ -398,10 +417,12 @@ func (p *Protocol) SaveRequested(id Group, n Node) {
 // Otherwise every write waits for one more follower than necessary. Half of the time limit is what a leader needs to
 // notice the problem and try to hand over.
 func (p *Protocol) mustYieldStuck(r *replica, l *leadership) {
-	if r.saving == 0 || p.slow[r.id] || p.now()-r.saving < atMost(4*p.election) {
+	limit := atMost(4 * p.election)
+	if r.saving == 0 || p.now()-r.saving < limit {
 		return
 	}
-	if quorum(r.configurationBefore(l, math.MaxUint64), func(n Node) bool { return n != r.id }) {
+	othersSuffice := quorum(r.configurationBefore(l, math.MaxUint64), func(n Node) bool { return n != r.id })
+	if othersSuffice && !p.excuses(exempt.SlowNode, p.slow.since(r.id, p.now()-limit)) {
 		p.violate(StuckYield, r, "is still leader although its disk has completed no operation since %v", r.saving)
 		r.saving = 0
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -43,6 +44,7 @@ func (h *History) markKeptVersions() {
 			seenSince := func(other *call) bool { return other.called > moved && other.returned < c.called }
 			followsSwap := swapped[op.DB] != 0 && swapped[op.DB] <= moved
 			c.keptVersions[i] = !followsSwap || slices.ContainsFunc(witnesses[cellName(op.DB, string(op.Key))], seenSince)
+			h.Exemptions.Excuses(exempt.VersionAfterMove, !c.keptVersions[i])
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -19,6 +20,7 @@ type refusals struct {
 	piece        int        // the highest such piece
 	awaitsSpace  bool       // the replica's request for disk space is unanswered
 
+	freedAt time.Duration                   // when a piece last counted as progress
 	freeing map[snapshotWriter]writtenPiece // the last piece of each replica that counted as progress
 }
 
@@ -40,16 +42,29 @@ func (p *Protocol) AwaitsSpace(id Group, n Node, waits bool) {
 }
 
 // PieceWritten is called when the disk of n has written a piece of a group's snapshot. That is progress for the groups whose
-// replicas on n wait for disk space, because their leaders may need those replicas for a commit.
+// replicas on n wait for disk space, if their leaders need those replicas for a commit.
 func (p *Protocol) PieceWritten(id Group, n Node, snapshot raft.Index, piece int) {
 	for _, waiting := range p.order {
 		if waiting.id != n || !waiting.refusals.awaitsSpace {
 			continue
 		}
 		for _, r := range p.replicas[waiting.group.id] {
-			r.refusals.notePiece(snapshotWriter{id, n}, writtenPiece{snapshot, piece}, p.now())
+			if p.dependsOn(r, func(other *replica) bool { return other.refusals.awaitsSpace }) {
+				r.refusals.notePiece(snapshotWriter{id, n}, writtenPiece{snapshot, piece}, p.now())
+			}
 		}
 	}
+}
+
+// dependsOn reports whether a leader is hindered itself, or has no quorum of running replicas that are connected to it, undamaged
+// and not hindered.
+func (p *Protocol) dependsOn(leader *replica, isHindered func(*replica) bool) bool {
+	hears := func(n, other Node) bool { return p.now()-*p.packets.At(n, other) <= p.election }
+	works := func(n Node) bool {
+		r := p.find(leader.group.id, n)
+		return n == leader.id || (r != nil && !p.absent[n] && hears(n, leader.id) && hears(leader.id, n) && r.canVote() && !isHindered(r))
+	}
+	return isHindered(leader) || slices.ContainsFunc(leader.configurations(), func(c raft.Configuration) bool { return !quorum(c, works) })
 }
 
 // notePiece counts only one snapshot of each replica as progress, so snapshots that free nothing excuse no further wait.
@@ -58,7 +73,7 @@ func (f *refusals) notePiece(writer snapshotWriter, piece writtenPiece, now time
 		f.freeing = map[snapshotWriter]writtenPiece{}
 	}
 	if last, found := f.freeing[writer]; !found || (piece.snapshot == last.snapshot && piece.number > last.number) {
-		f.freeing[writer], f.since = piece, now
+		f.freeing[writer], f.freedAt = piece, now
 	}
 }
 
@@ -83,8 +98,12 @@ func (p *Protocol) CommandRefused(id Group, n Node) {
 	if r.isOwnQuorum() {
 		return // no other replica sends acknowledgements to this leader
 	}
-	exempt := slices.ContainsFunc(p.replicas[id], func(r *replica) bool { return p.exempt[r.id] })
-	if refused := now - f.since; refused > atMost(maxRefusalElections*p.election) && !exempt {
+	refused, limit := now-f.since, atMost(maxRefusalElections*p.election)
+	if refused <= limit || p.excuses(exempt.SnapshotFreesSpace, f.freedAt > 0 && now-f.freedAt <= limit) {
+		return
+	}
+	wasSlow := func(r *replica) bool { return p.wasSlow(r.id, limit) }
+	if !p.excuses(exempt.SlowNode, slices.ContainsFunc(p.replicas[id], wasSlow) && p.dependsOn(r, wasSlow)) {
 		p.violate(LeadersWork, r, "has rejected commands for %v although no work is in progress", refused)
 		*f = refusals{}
 	}

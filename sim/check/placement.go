@@ -14,7 +14,7 @@ func (d *Directory) Settled() {
 	for _, member := range m.Members {
 		living, active = living+int(number(alive(member))), active+int(number(member.State == ring.Active))
 	}
-	// Exceptions depart from equal shares on purpose, so the shares are counted without them.
+	// Exceptions depart from equal shares on purpose, so the shares are counted without them ([exempt.UnequalShares]).
 	held, byRing := map[ring.NodeID]int{}, m
 	if len(m.Balance.Exceptions) > 0 {
 		byRing = ringPlacement(m)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 )
 
@@ -12,8 +13,8 @@ import (
 // but it costs elections and time, or blocks a majority until an operator intervenes.
 //
 // The checks use the arrival times of packets, which may be earlier than when the packets are handled. Arrival times
-// prove nothing about a node with a slow CPU, a slow disk or an irregular clock, so such a node is exempt from the
-// timing checks.
+// prove nothing about a node with a slow CPU, a slow disk or an irregular clock, so the timing checks excuse such a
+// node until it has recovered.
 type Protocol struct {
 	// WithoutLeases says that leaders must not rely on leases.
 	WithoutLeases bool
@@ -34,17 +35,19 @@ type Protocol struct {
 	adminRequests []adminRequest
 	reads         map[ReadID]time.Duration // when each read first reached its node
 
-	absent      map[Node]bool          // down or paused
-	since       map[Node]time.Duration // when the node last went up or down
-	exempt      map[Node]bool
-	slow        map[Node]bool          // exempt for other reasons than a stuck disk
-	stuck       map[Node]bool          // the disk completes nothing
-	busyUntil   map[Node]time.Duration // packets wait until then, because the node is applying entries
-	clockFactor map[Node]float64       // the longest real duration of one second on the node's clock
-	packets     Links[time.Duration]   // by receiver and sender, when the last packet arrived
-	leaving     map[Node]time.Duration // when the node was asked to hand over before being stopped
-	handedOver  map[Node]time.Duration // when the node reported that its handover was complete
-	faults      bool                   // a fault was injected, so a leader may find no successor
+	absent       map[Node]bool          // down or paused
+	since        map[Node]time.Duration // when the node last went up or down
+	slow         slowness               // the causes other than a stuck disk
+	stalled      slowness               // stuck disks
+	stuck        map[Node]bool          // the disk completes nothing
+	busyUntil    map[Node]time.Duration // packets wait until then, because the node is applying entries
+	clockFactor  map[Node]float64       // the longest real duration of one second on the node's clock
+	fastestClock map[Node]int           // the highest drift of the node's clock, in parts per million
+	packets      Links[time.Duration]   // by receiver and sender, when the last packet arrived
+	leaving      map[Node]time.Duration // when the node was asked to hand over before being stopped
+	handedOver   map[Node]time.Duration // when the node reported that its handover was complete
+	faults       int                    // the faults in force, under which a leader may find no successor
+	faultEnded   time.Duration          // when the last fault was lifted, or zero
 }
 
 // A replica holds the observations of one replica since its node started. A time is zero if the event has not happened.
@@ -60,6 +63,7 @@ type replica struct {
 	newestHeartbeat raft.Message  // the sender, term and round of the newest Heartbeat or Quiesce
 	stale           bool          // the last message was no new proof that its leader is alive
 	quiesced        bool          // it has agreed to quiesce, and nothing has woken it since
+	mayBeAwake      bool          // it counts as quiesced only because it may have ignored a message
 	lastLeader      Node          // the leader that quiesced it
 	quiescedAt      time.Duration
 
@@ -92,7 +96,7 @@ type replica struct {
 }
 
 // These constants bound the effect of clock drift on an election timeout, and the reaction time of a node that is not
-// exempt.
+// slow.
 const (
 	clockBound = 0.05
 	slack      = 400 * time.Millisecond
@@ -110,7 +114,7 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 	return &Protocol{
 		now: c.now, report: c.report, consensus: c, election: election,
 		replicas: map[Group][]*replica{}, leaderships: map[leadershipID]*leadership{}, reads: map[ReadID]time.Duration{},
-		absent: map[Node]bool{}, since: map[Node]time.Duration{}, exempt: map[Node]bool{}, slow: map[Node]bool{},
+		absent: map[Node]bool{}, since: map[Node]time.Duration{}, fastestClock: map[Node]int{},
 		stuck: map[Node]bool{}, busyUntil: map[Node]time.Duration{}, clockFactor: map[Node]float64{},
 		handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{},
 	}
@@ -197,7 +201,7 @@ func (p *Protocol) Tick() {
 	for _, r := range p.order {
 		r.noteLogEnd(p.now())
 		switch {
-		case p.absent[r.id] || p.exempt[r.id] || !r.running:
+		case p.absent[r.id] || !r.running:
 		case r.canVote():
 			p.mustCampaign(r)
 			p.mustTellTerm(r)
@@ -257,8 +261,25 @@ func (p *Protocol) ReplicaStopped(id Group, n Node) {
 	p.replica(id, n).stopped = true
 }
 
-// NodeSlow records that n has a slow CPU, a slow disk or an irregular clock, which exempts it from the timing checks.
-func (p *Protocol) NodeSlow(n Node) { p.exempt[n], p.slow[n] = true, true }
+// NodeSlow records that n has a slow CPU, a slow disk or an irregular clock, until [Protocol.NodeRecovered].
+func (p *Protocol) NodeSlow(n Node) { p.slow.begin(n) }
+
+// NodeRecovered ends the cause of one call of [Protocol.NodeSlow].
+func (p *Protocol) NodeRecovered(n Node) { p.slow.end(n, p.now()) }
+
+// wasSlow reports whether n has been slow, or its disk stuck, within a time before now.
+func (p *Protocol) wasSlow(n Node, within time.Duration) bool {
+	return p.slow.since(n, p.now()-within) || p.stalled.since(n, p.now()-within)
+}
+
+// excusesSlow is [Protocol.wasSlow] for a check that would otherwise fail. The argument within is the time that the check looks back.
+func (p *Protocol) excusesSlow(n Node, within time.Duration) bool {
+	return p.excuses(exempt.SlowNode, p.wasSlow(n, within))
+}
+
+func (p *Protocol) excuses(row *exempt.Row, applies bool) bool {
+	return p.consensus.Exemptions.Excuses(row, applies)
+}
 
 // NodeWorks records that n is busy for another d before it handles the next packet.
 func (p *Protocol) NodeWorks(n Node, d time.Duration) {
@@ -269,11 +290,15 @@ func (p *Protocol) NodeWorks(n Node, d time.Duration) {
 // negative.
 func (p *Protocol) ClockDrifts(n Node, millionths int) {
 	p.clockFactor[n] = max(p.clockFactor[n], 1/(1+float64(millionths)/1e6))
+	p.fastestClock[n] = max(p.fastestClock[n], millionths)
 }
 
-// FaultInjected records any fault other than a process exit. From then on, a node that stops may fail to find a
-// successor.
-func (p *Protocol) FaultInjected() { p.faults = true }
+// FaultInjected records any fault other than a process exit. Until [Protocol.FaultLifted], a node that stops may fail
+// to find a successor.
+func (p *Protocol) FaultInjected() { p.faults++ }
+
+// FaultLifted ends the fault of one call of [Protocol.FaultInjected].
+func (p *Protocol) FaultLifted() { p.faults, p.faultEnded = p.faults-1, p.now() }
 
 // PacketReceived records that any packet from another node reached n. Call it before MayNotSend takes the packet's
 // content into account.

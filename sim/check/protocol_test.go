@@ -728,6 +728,7 @@ var protocolCases = []struct {
 
 // stick makes the leader's disk hang for some seconds, and calls then halfway through.
 func (d *protocolTest) stick(then func()) {
+	d.save(1, vote(5, 1), opening(1))
 	d.DiskStuck(1)
 	d.SaveRequested(1, 1)
 	for i := range 7 {
@@ -769,7 +770,7 @@ func TestExemptNodes(t *testing.T) {
 		d.get(heartbeat)
 		d.say(acceptHeartbeat)
 		d.ask(900*time.Millisecond, requestPreVote, raft.GrantPreVote)
-		d.ask(0, requestVote, raft.GrantVote)
+		d.ask(100*time.Millisecond, requestVote, raft.GrantVote)
 		d.say(ownPreVote)
 		d.wait(5 * time.Second)
 	}

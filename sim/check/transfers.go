@@ -5,17 +5,22 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/understudy-kv/understudy/internal/exempt"
 )
 
 // Transfers checks how nodes send snapshots to each other, and that files are not removed while they are being read.
 type Transfers struct {
+	// Exemptions, unless nil, records what the checks have excused.
+	Exemptions *exempt.Tally
+
 	now          func() time.Duration
 	report       func(Violation)
 	fetchTimeout time.Duration // how long a fetch continues without a response
 	idleTimeout  time.Duration // how long the sender keeps a file after the last request
 	rate         int           // bytes per second that a node may send, summed over all receivers
 
-	exempt     map[Node]bool            // nodes that are exempt from the timing checks
+	slow       slowness
 	sent       map[nodeFile][]sentPiece // pieces sent to nodes that may request more
 	damaged    map[nodeFile]bool        // files that the harness has damaged
 	waitsSince map[fetch]time.Duration  // since when each fetch has waited for a piece
@@ -47,14 +52,21 @@ type fetch struct {
 func NewTransfers(now func() time.Duration, report func(Violation), fetchTimeout, idleTimeout time.Duration, rate int) *Transfers {
 	return &Transfers{
 		now: now, report: report, fetchTimeout: fetchTimeout, idleTimeout: idleTimeout, rate: rate,
-		exempt: map[Node]bool{}, sent: map[nodeFile][]sentPiece{}, damaged: map[nodeFile]bool{},
+		sent: map[nodeFile][]sentPiece{}, damaged: map[nodeFile]bool{},
 		waitsSince: map[fetch]time.Duration{}, cancelled: map[fetch]bool{}, ended: map[fetch]bool{}, due: map[Node]time.Duration{},
 	}
 }
 
-// NodeSlow records that n has a slow CPU, a slow disk or an irregular clock. Its delays may then be its own, so it is
-// exempt from the timing checks.
-func (t *Transfers) NodeSlow(n Node) { t.exempt[n] = true }
+// NodeSlow records that n has a slow CPU, a slow disk or an irregular clock. Its delays may then be its own, so the timing
+// checks excuse it until [Transfers.NodeRecovered].
+func (t *Transfers) NodeSlow(n Node) { t.slow.begin(n) }
+
+// NodeRecovered ends the cause of one call of [Transfers.NodeSlow].
+func (t *Transfers) NodeRecovered(n Node) { t.slow.end(n, t.now()) }
+
+func (t *Transfers) excusesSlow(n Node, within time.Duration) bool {
+	return t.Exemptions.Excuses(exempt.SlowNode, t.slow.since(n, t.now()-within))
+}
 
 // FileDamaged records that the harness damaged a file of a running node. The node may remove the file at once in order
 // to rewrite it.
@@ -70,7 +82,7 @@ func (t *Transfers) PieceRequested(sender, by Node, file string) {
 	switch {
 	case !waits:
 		t.waitsSince[f] = t.now()
-	case t.now()-since > 2*t.fetchTimeout && !t.exempt[by]:
+	case t.now()-since > 2*t.fetchTimeout && !t.excusesSlow(by, 2*t.fetchTimeout):
 		t.violate(SilentSenders, "node %d is still asking node %d for %s, although nothing has arrived since %v and the fetch timeout is %v",
 			by, sender, file, since, t.fetchTimeout)
 		delete(t.waitsSince, f)
@@ -125,7 +137,7 @@ func (t *Transfers) forgetSent(f fetch) {
 func (t *Transfers) FileRemoved(n Node, file string, reads int) {
 	f := nodeFile{n, file}
 	for _, p := range t.sent[f] {
-		if t.now()-p.at < t.idleTimeout/2 && !t.damaged[f] && !t.ended[fetch{f, p.to}] {
+		if t.now()-p.at < t.idleTimeout/2 && !t.ended[fetch{f, p.to}] && !t.Exemptions.Excuses(exempt.DamagedFile, t.damaged[f]) {
 			t.violate(SentIsKept, "node %d deleted %s while node %d was still fetching it; the last piece was sent at %v",
 				n, file, p.to, p.at)
 		}
@@ -142,7 +154,11 @@ const maxCatchUp = 100 * time.Millisecond
 // BytesSent records that n sends some bytes of a snapshot to another node. The rate is limited so that snapshots do not
 // delay other messages.
 func (t *Transfers) BytesSent(n Node, bytes int) {
-	if t.now() < t.due[n] && !t.exempt[n] {
+	switch {
+	case t.now() >= t.due[n]:
+	case t.excusesSlow(n, t.due[n]-t.now()):
+		t.due[n] = t.now()
+	default:
 		t.violate(SnapshotsPaced, "node %d exceeded the snapshot rate limit of %d bytes per second", n, t.rate)
 	}
 	t.due[n] = max(t.due[n], t.now()-maxCatchUp) + atLeast(time.Duration(bytes)*time.Second/time.Duration(t.rate))

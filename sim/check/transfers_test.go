@@ -58,6 +58,11 @@ var transferCases = []struct {
 		e.NodeSlow(2)
 		e.askFor(70 * time.Second)
 	}},
+	{"keeps asking after its disk has recovered", check.SilentSenders, func(e *transferTest) {
+		e.NodeSlow(2)
+		e.NodeRecovered(2)
+		e.askFor(70 * time.Second)
+	}},
 	{"removed while it is sent", check.SentIsKept, func(e *transferTest) {
 		e.PieceSent(1, 3, sent)
 		e.PieceSent(1, 2, sent)

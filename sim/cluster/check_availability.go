@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -35,8 +36,9 @@ const (
 
 // availability is the state of the check.
 type availability struct {
-	now   func() time.Duration
-	waits []*wait
+	now        func() time.Duration
+	exemptions *exempt.Tally
+	waits      []*wait
 	// started counts the waits, including those that have been removed.
 	started int
 	// period is nil unless the guarantee applies.
@@ -50,8 +52,11 @@ type availability struct {
 // A servicePeriod is a time in which absences are the only faults.
 type servicePeriod struct {
 	from time.Duration
-	// steady is the longest pause after serviceLimit.
-	steady time.Duration
+	// steady is the longest pause after serviceLimit. It exceeds usual if the exemption slow makes calls slow.
+	steady, usual time.Duration
+	slow          *exempt.Row
+	// checkedAfter is how long after from the pauses are checked.
+	checkedAfter time.Duration
 	// belowLevel is set if a new cluster has not reached its feature level yet, which needs all its members. Its
 	// workload then has commands that the cluster does not offer, so only the callers are checked.
 	belowLevel bool
@@ -95,7 +100,7 @@ func (a *availability) newWait(format string, args ...any) *wait {
 
 // guaranteed reports whether the caller is waiting, and the guarantee applies to it.
 func (w *wait) guaranteed() bool {
-	return w.waiting && w.period != nil && !(w.ofThread && w.period.belowLevel)
+	return w.waiting && w.period != nil && !w.exemptions.Excuses(exempt.NewCluster, w.ofThread && w.period.belowLevel)
 }
 
 // begin starts the wait, unless it has started.
@@ -114,8 +119,20 @@ func (w *wait) measure() time.Duration {
 	w.pauses.Longest = max(w.pauses.Longest, pause)
 	if w.guaranteed() {
 		w.pauses.WithMajority = max(w.pauses.WithMajority, min(pause, w.now()-w.period.from))
+		w.countExemption()
 	}
 	return pause
+}
+
+// countExemption counts the reason for which the current wait may be longer than usual.
+func (w *wait) countExemption() {
+	switch age := w.now() - w.period.from; {
+	case w.now()-w.since <= w.period.usual || age < serviceLimit:
+	case age < w.period.checkedAfter:
+		w.exemptions.Note(exempt.PoorLinks)
+	case w.period.slow != nil:
+		w.exemptions.Note(w.period.slow)
+	}
 }
 
 // suspend stops the wait although the caller was not served. The pause continues with the next call.
@@ -132,10 +149,13 @@ func (r *run) watchService() {
 	if len(r.absent) == 0 || len(r.threads) == 0 { // the program that uses a live cluster checks its own clients
 		return
 	}
-	if r.monitor.healed && r.linksStall() {
+	if r.monitor.healed && r.excuses(exempt.StallingLinks, r.linksStall()) {
 		r.endOutliers()
 	}
-	period := &servicePeriod{from: r.world.Now(), steady: r.steadyLimit(), belowLevel: r.elastic() && !r.allPartitionsHave(store.Level)}
+	period := &servicePeriod{
+		from: r.world.Now(), steady: r.steadyLimit(), usual: r.usualPause(), slow: r.slowCalls(), checkedAfter: serviceLimit,
+		belowLevel: r.elastic() && !r.allPartitionsHave(store.Level),
+	}
 	r.service.period = period
 	r.confineClients()
 	r.startCallers()
@@ -147,10 +167,9 @@ func (r *run) watchService() {
 	}
 	isPoor := func(a plan.Absence) bool { return a.Kind == plan.Lossy || a.Kind == plan.Congested }
 	if slices.ContainsFunc(r.currentAbsences(), isPoor) { // nodes need time to measure such links
-		r.world.After(containLimit, poll)
-	} else {
-		r.world.After(serviceLimit, poll)
+		period.checkedAfter = containLimit
 	}
+	r.world.After(period.checkedAfter, poll)
 }
 
 // linksStall reports whether a late packet holds up all later packets for an election timeout, on average. That keeps
@@ -185,9 +204,20 @@ func (r *run) endService() {
 	r.service.stops = nil
 }
 
-// steadyLimit returns the longest pause of a client that keeps being served. The result is serviceLimit itself if calls
-// may be slow without an outage: packets are lost, or the leader may be on a slow server.
+// steadyLimit returns the longest pause of a client that keeps being served.
 func (r *run) steadyLimit() time.Duration {
+	if r.slowCalls() != nil {
+		return serviceLimit
+	}
+	return r.usualPause()
+}
+
+func (r *run) usualPause() time.Duration {
+	return min(steadyPause+steadyRoundTrips*r.roundTrip(), serviceLimit)
+}
+
+// slowCalls returns the reason for which calls may be slow without an outage, or nil.
+func (r *run) slowCalls() *exempt.Row {
 	p := &r.plan
 	slowKinds := []plan.AbsenceKind{plan.Distant, plan.Congested, plan.SlowSyncs, plan.CrawlingDisk, plan.FailingDisk}
 	isSlow := func(a plan.Absence) bool { return slices.Contains(slowKinds, a.Kind) }
@@ -195,10 +225,15 @@ func (r *run) steadyLimit() time.Duration {
 		return a.Kind == plan.Lossy || (a.Kind == plan.Flapping && a.Cut < noticedCutTime)
 	}
 	losesPackets := (!r.monitor.healed && p.Network.Loss > 0) || slices.ContainsFunc(r.currentAbsences(), isLossy)
-	if r.isThrottled() || losesPackets || p.Network.Tail > 0 || len(p.Machines) > 0 || slices.ContainsFunc(r.currentAbsences(), isSlow) {
-		return serviceLimit
+	switch {
+	case losesPackets || p.Network.Tail > 0:
+		return exempt.LatePackets
+	case len(p.Machines) > 0 || slices.ContainsFunc(r.currentAbsences(), isSlow):
+		return exempt.SlowLeader
+	case r.isThrottled():
+		return exempt.SmallLimits
 	}
-	return min(steadyPause+steadyRoundTrips*r.roundTrip(), serviceLimit)
+	return nil
 }
 
 // isThrottled reports whether the plan makes servers start, copy or apply data more slowly than in production, or makes
@@ -242,7 +277,7 @@ func (r *run) checkServiceWithoutAbsent() {
 		return
 	}
 	r.checkProgress()
-	if r.isThrottled() {
+	if r.excuses(exempt.ThrottledCatchUp, r.isThrottled()) {
 		r.watchService()
 	}
 	r.world.RunUntil(r.over, max(r.service.period.from+serviceLimit+steadyTime-r.world.Now(), 0))
@@ -272,7 +307,10 @@ func (t *thread) noteOutcome(e *operation, c *router.Call) {
 	case e.blocks || e.cancelled:
 	case c.Err == nil || failedWith(c, router.Invalid) || wasDenied(c) || t.mayEndWithDeniedWrite(e):
 		t.wait.served()
-	case t.wait.guaranteed() && period.steady < serviceLimit && t.wait.since > period.from+serviceLimit:
+	case !t.wait.guaranteed() || t.wait.since <= period.from+serviceLimit || period.usual == serviceLimit:
+	case period.slow != nil:
+		t.wait.exemptions.Note(period.slow)
+	default:
 		t.fail(check.Availability, fmt.Sprintf("a call of client %d failed long after a lasting fault began\nrequest: %v", t.clientNumber(), c))
 	}
 	t.updateWait()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -94,7 +95,7 @@ const backlogRemovals = manyFields * removalsPerField
 
 // allowsBacklogs reports whether the stores pace all background work, and have capacity for a backlog.
 func (d *drill) allowsBacklogs() bool {
-	return d.run.allPartitionsHave(store.FidelityLevel) && d.run.plan.Volume() == 0
+	return !d.lacks(!d.run.allPartitionsHave(store.FidelityLevel)) && !d.run.excuses(exempt.DrillExceedsLimits, d.run.plan.Volume() > 0)
 }
 
 // meetBacklogs lets many keys or fields expire at once. Neither the first entry that meets them nor a later entry may remove them all.
@@ -133,7 +134,11 @@ func (d *drill) returnBacklog() {
 	d.do(pop)
 	d.expectPaced(func() { d.sleep(returnLimit) })
 	returned := numbers(d.do(d.op("LLEN $a"))...)
-	d.expect(returned == fmt.Sprint(backlogRemovals), check.JobsKept, "%s of %d jobs have returned in time", returned, backlogRemovals)
+	if all := fmt.Sprint(backlogRemovals); returned != all {
+		isComplete := func() bool { return d.ended || numbers(d.do(d.op("LLEN $a"))...) == all }
+		d.require(d.run.eventually(healLimit, isComplete), check.JobsKept, "the queue has %s of %d unconfirmed jobs", returned, backlogRemovals)
+		d.expect(false, check.JobsKept, "%s of %d jobs have returned in time", returned, backlogRemovals)
+	}
 	d.do(store.Op{Kind: store.Delete, Key: d.key("a")})
 }
 

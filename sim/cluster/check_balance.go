@@ -89,7 +89,7 @@ type choice struct {
 }
 
 // countChanges counts a controller's choices, and checks that it does not go back and forth. A new controller may repeat a
-// choice once.
+// choice once ([exempt.RepeatedChoice]).
 func (r *run) countChanges(chosenAt map[choice][]time.Duration, before, after ring.Map) {
 	const maxRepeats, period = 2, 4 * time.Second
 	now := r.world.Now()
@@ -111,7 +111,7 @@ func (r *run) countChanges(chosenAt map[choice][]time.Duration, before, after ri
 }
 
 // checkDestinations checks the servers to which a controller's exceptions assign new replicas. It leaves out the replicas that
-// were already waiting, because they may never arrive.
+// were already waiting, because they may never arrive ([exempt.UncertainDestinations]).
 func (r *run) checkDestinations(before, after ring.Map) {
 	if r.moves == nil || r.moves.evicts {
 		return

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/sim"
 )
@@ -27,11 +28,13 @@ func (r *run) observeCopying() {
 // whileCopying repeats an attempt until it succeeds, or until ongoing copying no longer explains its failure. Each
 // attempt advances the simulation.
 func (r *run) whileCopying(attempt func() bool) bool {
+	began, extra := r.world.Now(), r.extraTime()
 	if attempt() {
+		r.excuses(exempt.SmallWindow, extra > 0 && r.world.Now()-began > healLimit)
 		return true
 	}
 	for end := r.world.Now() + r.copyTime(); r.world.Now() < end && r.copying(); {
-		if attempt() {
+		if r.excuses(exempt.SlowCopy, attempt()) {
 			return true
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -19,7 +20,7 @@ import (
 // down. A node that is cut off keeps asking for votes.
 func (r *run) checkQuiescedWithoutAbsent() {
 	away := func(a plan.Absence) bool { return r.absent[actors.NodeID(a.Node)] != nil && a.Kind != plan.Down }
-	if len(r.absent) > 0 && !slices.ContainsFunc(r.plan.Absent, away) {
+	if len(r.absent) > 0 && !r.excuses(exempt.RunningAbsentee, slices.ContainsFunc(r.plan.Absent, away)) {
 		r.waitQuiet("while nodes are down")
 	}
 }
@@ -69,7 +70,7 @@ func (r *run) probe(client actors.Ref, partition int, until time.Duration, writa
 		return
 	}
 	op := store.Op{Kind: store.Put, Key: r.keyIn(partition), Value: []byte("alive")}
-	if slices.ContainsFunc(r.holdersOf(partition), r.mayBeFull) { // such a node may refuse data, but never a deletion
+	if r.excuses(exempt.FullVolume, slices.ContainsFunc(r.holdersOf(partition), r.mayBeFull)) { // it never refuses a deletion
 		op = store.Op{Kind: store.Delete, Key: op.Key}
 	}
 	r.world.Send(client, router.Submit{Calls: []*router.Call{{
@@ -347,14 +348,12 @@ func (r *run) piledOn(n actors.NodeID) error {
 // checkLeadersStay checks that no group changes its leader in a run without disturbances, because each change costs
 // clients an election.
 func (r *run) checkLeadersStay() {
-	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 || (r.elastic() && r.plan.Elastic.Start != plan.FromMembers) {
+	if len(r.plan.Strikes)+len(r.plan.Conditions()) > 0 {
 		return
 	}
-	if r.hasResizedByItself() {
-		return
-	}
+	grows := (r.elastic() && r.plan.Elastic.Start != plan.FromMembers) || r.hasResizedByItself()
 	for p := range r.partitions() {
-		if terms := r.monitor.consensus.Terms(groupAt(p)); terms > 1 {
+		if terms := r.monitor.consensus.Terms(groupAt(p)); terms > 1 && !r.excuses(exempt.AutomaticGrowth, grows) {
 			r.failf(check.LeadersStay, "%v had leaders in %d terms although no fault disturbed the first leader", groupAt(p), terms)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -67,6 +68,8 @@ func (j *observedJob) Run(effort time.Duration) bool {
 		if j.slices++; s.slice > 0 && (!s.monitor.healed || j.slices <= healedSlices) {
 			s.monitor.world.AddWork(actors.NodeID(s.node), s.slice)
 			s.monitor.protocol.NodeWorks(s.node, s.slice)
+		} else if s.slice > 0 {
+			s.monitor.exemptions.Note(exempt.FreeSlices)
 		}
 		return false
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/sim"
@@ -26,7 +27,7 @@ func (r *run) watchLogMemory() {
 			reports[e.Node] = map[raft.GroupID]peer.LogMemory{}
 		}
 		reports[e.Node][report.Group] = report
-		if !report.Unsynced && report.Long > share/4 {
+		if report.Long > share/4 && !r.excuses(exempt.UnsyncedEntries, report.Unsynced) {
 			r.failf(check.LogsWithinShare, "node %v keeps %d bytes of durable long entries of group %d in memory; all its logs may use %d bytes",
 				e.Node, report.Long, report.Group, share)
 		}
@@ -34,7 +35,7 @@ func (r *run) watchLogMemory() {
 		for _, m := range reports[e.Node] { // any order: a sum
 			replaceable, state = replaceable+m.Replaceable, state+m.State
 		}
-		if replaceable > max(4*share, state/10) { // the limit grows with stores that are far too large for the share
+		if replaceable > 4*share && !r.excuses(exempt.LargeStores, replaceable <= state/10) {
 			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes", e.Node, replaceable, share)
 		}
 	})

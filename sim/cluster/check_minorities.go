@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
@@ -118,9 +119,10 @@ func (r *run) writeBesideMinority(chance *sim.Stream, partition int) {
 	call.Done = func(c *router.Call) {
 		r.service.calls--
 		if c.Err == nil && outcomeOf(c.Results) == store.OK {
+			r.excuses(exempt.SlowHealthyNodes, r.world.Now()-began > containTimeout)
 			return
 		}
-		if m := r.lastingMinority(began); len(m.servers) > 0 && !r.wouldFailWithout(m, needed, c) {
+		if m := r.lastingMinority(began); len(m.servers) > 0 && !r.wouldFailWithout(m, needed, c, began) {
 			r.failf(check.MinorityContained, "a write %s, although it would succeed if the faulty nodes were dead\n%s in %v at %v; %s",
 				describeFailure(c), w.name, groupAt(partition), began, strings.Join(m.faults, ", "))
 		}
@@ -138,26 +140,34 @@ func (r *run) containTimeout() time.Duration {
 }
 
 // wouldFailWithout reports whether a call that needs some partitions might also have failed if the minority were dead.
-func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call) bool {
+func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call, began time.Duration) bool {
+	wasFull := func(n actors.NodeID) bool { return r.lackedMemory(n, began-fullReportAge) }
 	for _, p := range partitions {
 		healthy := slices.DeleteFunc(r.holdersOf(p), func(n actors.NodeID) bool { return slices.Contains(m.servers, n) })
 		working := slices.DeleteFunc(slices.Clone(r.groupMap().Owners[p]), func(id ring.NodeID) bool {
 			n := actors.NodeID(id)
-			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || r.disksHit.damaged[n]
+			isDamaged := r.disksHit.damaged[n] && !r.monitor.consensus.DiskUntouched(groupAt(p), check.Node(n))
+			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || isDamaged
 		})
-		lacksMemory := c.Err == nil && outcomeOf(c.Results) == store.OutOfMemory && slices.ContainsFunc(healthy, r.lackedMemory)
-		lacksSpace := slices.ContainsFunc(healthy, r.mayBeFull) || (refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow))
-		if 2*len(working) <= len(r.groupMap().Owners[p]) || lacksMemory || lacksSpace {
+		lacksMemory := c.Err == nil && outcomeOf(c.Results) == store.OutOfMemory
+		switch {
+		case 2*len(working) <= len(r.groupMap().Owners[p]),
+			r.excuses(exempt.MemoryAtLimit, lacksMemory && slices.ContainsFunc(healthy, wasFull)),
+			r.excuses(exempt.FullVolume, slices.ContainsFunc(healthy, r.mayBeFull)),
+			r.excuses(exempt.LowVolume, refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow)):
 			return true
 		}
 	}
-	needsController := refusedForSpace(c) && !r.elastic() // only a controller leaves a full disk behind
-	return needsController || (r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
+	return r.excuses(exempt.FullDiskWithoutController, refusedForSpace(c) && !r.elastic()) ||
+		r.excuses(exempt.ClientAtLimit, r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
 }
 
-// lackedMemory reports whether a server is near its memory limit, or was so recently that a leader may not know of the change.
-func (r *run) lackedMemory(n actors.NodeID) bool {
-	return r.mayLackMemory(n) || (r.moves != nil && r.moves.memoryPercent(r.groupMap(), ring.NodeID(n)).most >= amplePercent)
+// fullReportAge is how long a leader may not know that a full server has free memory again.
+const fullReportAge = time.Second
+
+// lackedMemory reports whether a server has been near its memory limit since a time.
+func (r *run) lackedMemory(n actors.NodeID, since time.Duration) bool {
+	return r.mayLackMemory(n) || (r.moves != nil && r.moves.memoryPercentSince(r.groupMap(), ring.NodeID(n), since).most >= amplePercent)
 }
 
 // mayBeLow reports whether a server may lack the ample space without which no full disk is left behind. Ample space is a fifth of

@@ -17,6 +17,8 @@ import (
 // reports nor the controller's reasons.
 
 // reportAge is how outdated a controller's knowledge of a node may be.
+//
+// The margins in this file are [exempt.EstimatedRoom].
 const reportAge = 5 * time.Second
 
 // diskMargin is how many points fuller a node may consider its disk, because of its other files and its cautious estimates.
@@ -101,10 +103,10 @@ func (a sizeRange) scaled(times, over int) sizeRange {
 	return sizeRange{scale(a.least), scale(a.most)}
 }
 
-func (w *moveWatch) recentMemory(p int) sizeRange {
+func (w *moveWatch) memorySince(p int, since time.Duration) sizeRange {
 	size := sizeRange{w.run.partitionBytes(p), w.run.partitionBytes(p)}
 	for _, sample := range w.sizes[groupAt(p)] {
-		if sample.until >= w.run.world.Now()-reportAge {
+		if sample.until >= since {
 			size = sizeRange{min(size.least, sample.bytes), max(size.most, sample.bytes)}
 		}
 	}
@@ -112,7 +114,7 @@ func (w *moveWatch) recentMemory(p int) sizeRange {
 }
 
 // recentSnapshot estimates the length of a partition's snapshot. The lower bound leaves out what its sessions have held for less
-// than reportAge, such as an upload in progress.
+// than reportAge, such as an upload in progress ([exempt.RecentUploads]).
 func (w *moveWatch) recentSnapshot(p int) sizeRange {
 	r, g := w.run, groupAt(p)
 	lasting := r.sessionBytes(g)
@@ -121,17 +123,21 @@ func (w *moveWatch) recentSnapshot(p int) sizeRange {
 			lasting = min(lasting, sample.sessionBytes)
 		}
 	}
-	memory, length := w.recentMemory(p), r.privateReplicas[g].snapshotBytes()
+	memory, length := w.memorySince(p, r.world.Now()-reportAge), r.privateReplicas[g].snapshotBytes()
 	settled := length - (r.sessionBytes(g) - lasting)
 	return sizeRange{memory.scaled(settled, r.partitionBytes(p)).least, memory.scaled(length, r.partitionBytes(p)).most}
 }
 
 // memoryPercent returns how much of its memory limit a server uses once the moves of a map are complete, before it drops any replica.
-func (w *moveWatch) memoryPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
+func (w *moveWatch) memoryPercent(m ring.Map, id ring.NodeID) sizeRange {
+	return w.memoryPercentSince(m, id, w.run.world.Now()-reportAge)
+}
+
+func (w *moveWatch) memoryPercentSince(m ring.Map, id ring.NodeID, since time.Duration) (held sizeRange) {
 	limit := w.run.limitOf(id)
 	for p := range m.Owners {
 		if limit > 0 && slices.Contains(m.Holders(p), id) {
-			held = held.plus(w.recentMemory(p))
+			held = held.plus(w.memorySince(p, since))
 		}
 	}
 	return held.scaled(100, limit)

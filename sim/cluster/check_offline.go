@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/snapshot"
@@ -64,7 +65,7 @@ func withoutLostGroups(r journal.Recovered) journal.Recovered {
 // readOffline reads the journal and the snapshots of a server that is about to start.
 func (r *run) readOffline(n actors.NodeID) {
 	delete(r.offlineReads, n)
-	if r.plan.Disk.Files != plan.ModelFiles || r.newestJournal(n) == "" {
+	if r.newestJournal(n) == "" || r.excuses(exempt.RealFiles, r.plan.Disk.Files != plan.ModelFiles) {
 		return
 	}
 	recovered, err := journal.Read(r.disks[n].Offline())
@@ -87,12 +88,13 @@ func (r *run) readSnapshotsOffline(n actors.NodeID, s journal.GroupState, files 
 	want, damaged := s.State.Snapshot, r.disksHit.damaged[n]
 	isWanted := func(file string) bool {
 		found, err := snapshot.ReadFile(r.disks[n].Offline(), file, func([]byte) error { return nil })
-		if excused := damaged && errors.Is(err, actors.ErrCorrupt); err != nil && !excused {
+		if err != nil && !r.excuses(exempt.DamagedFile, damaged && errors.Is(err, actors.ErrCorrupt)) {
 			r.failf(check.Recovery, "cannot read %s of node %v offline: %v", file, n, err)
 		}
 		return err == nil && found.Index == want.Index && found.Term == want.Term && found.Stamp == want.Stamp
 	}
-	if !slices.ContainsFunc(files, isWanted) && !damaged {
+	isUnrepaired := damaged && !r.monitor.consensus.DiskUntouched(check.Group(s.Group), check.Node(n))
+	if !slices.ContainsFunc(files, isWanted) && !r.excuses(exempt.DamagedFile, isUnrepaired) {
 		r.failf(check.Recovery, "an offline read of node %v does not find snapshot %v of group %d among %v", n, want, s.Group, files)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
@@ -36,7 +37,7 @@ func (r *run) watchOverload() {
 func (w *overloadWatch) failed(client actors.NodeID, c *router.Call) {
 	// A client can reach its own limits without any Overloaded response.
 	hasSmallWindows := w.run.clientLimit > 0 || w.run.plan.Limits.Scale+w.run.plan.Limits.Load > 0
-	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || hasSmallWindows {
+	if !failedWith(c, router.Overloaded) || errors.Is(c.Err, router.ErrDiskFull) || w.run.excuses(exempt.ClientAtLimit, hasSmallWindows) {
 		return
 	}
 	var reason string

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -113,7 +114,9 @@ func (u *user) checkOutcome(e *operation, c *router.Call) {
 // cannot find out whether that request has run.
 func (t *thread) mayEndWithDeniedWrite(e *operation) bool {
 	cannotWrite := func(p *permissions) bool { return p.reader || p.deleted }
-	return t.user != nil && e.pipelined && e.onlyReads() && t.user.anyVersionSince(e.began, cannotWrite)
+	mayShare := t.user != nil && e.pipelined && e.onlyReads() && t.user.anyVersionSince(e.began, cannotWrite)
+	t.monitor.exemptions.Excuses(exempt.ReadWithDeniedWrite, mayShare && e.call.Err != nil)
+	return mayShare
 }
 
 // withoutWithheld omits the operations that a client may have replaced by markers, because a full node had refused its upload.
@@ -125,6 +128,8 @@ func (r *run) withoutWithheld(e *operation, results []store.Result) *operation {
 	for i, op := range e.ops {
 		if showsData(results[i]) || !(store.Command{Ops: []store.Op{op}}).Grows() {
 			sent.ops = append(sent.ops, op)
+		} else {
+			r.exemptions.Note(exempt.RefusedUpload)
 		}
 	}
 	return sent
@@ -137,7 +142,7 @@ func showsData(r store.Result) bool {
 
 // servedUsers returns the users that a healed cluster must serve. A dead member may keep the feature level too low for logins.
 func (r *run) servedUsers() []*user {
-	if r.logins == nil || !r.allPartitionsHave(store.FidelityLevel) {
+	if r.logins == nil || r.excuses(exempt.DeadMemberHoldsLevel, !r.allPartitionsHave(store.FidelityLevel)) {
 		return nil
 	}
 	return r.logins.users

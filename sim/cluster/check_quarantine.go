@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
@@ -114,6 +115,7 @@ func (q *quarantine) sent(e *sim.Event) {
 			return
 		}
 		q.judged, q.late = q.round, q.late+1
+		q.run.excuses(exempt.ReadAtOldCopy, q.late == 1)
 		if q.late == 2 {
 			q.run.monitor.fail(check.OutdatedSilent, check.Node(q.node),
 				fmt.Sprintf("node %v served reads from an old copy of its disk after it was contacted by a node that knew its newer state", q.node))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/readiness"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -96,6 +97,7 @@ func (p *probes) noteTolerance(m ring.Map) {
 		}
 		move, moves := m.Move(g)
 		if moves && m.Level < store.LargeLevel && (p.run.strikes[plan.RollBack]+p.run.strikes[plan.Trial] > 0 || p.run.newestLevel() < store.LargeLevel) {
+			p.run.excuses(exempt.OldRepair, wanted >= safeFactor && len(move.To) < safeFactor)
 			wanted = min(wanted, len(move.To))
 		}
 		p.tolerant[g] = wanted >= safeFactor && (p.tolerant[g] || (!moves && len(m.OwnersOf(g)) >= safeFactor))
@@ -185,9 +187,10 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 			continue // the group has dropped the replica, which may have been deleted since it reported its status
 		}
 		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
-		mustCatchUp := (stays || (moves && votes)) && len(m.Owners[g]) > 1
+		mustCatchUp := stays || (moves && votes) // see [exempt.MovingReplica]
 		hasCurrentLeader := s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g))
-		if mustCatchUp && hasCurrentLeader && int(held.Last) < process.committed[g] {
+		isBehind := len(m.Owners[g]) > 1 && int(held.Last) < process.committed[g]
+		if isBehind && mustCatchUp && !p.run.excuses(exempt.DeposedLeader, !hasCurrentLeader) {
 			p.run.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
 				n, groupAt(g), held.Last, process.committed[g]))
 		}

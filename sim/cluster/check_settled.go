@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/controller"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -57,6 +58,7 @@ func (r *run) checkSettled() {
 	if !r.whileCopying(attempt) {
 		r.failf(rule, "%v, %v after healing", err, limit)
 	} else if !r.over() {
+		r.excuses(exempt.DeadMemberHoldsLevel, !r.allPartitionsHave(r.newestLevel()))
 		r.monitor.directory.Settled()
 	}
 }
@@ -78,7 +80,7 @@ func (r *run) addMissingServer() {
 		}
 	}
 	if len(r.fleet.lost) > 0 && r.fleet.unanswered == 0 && left < max(m.Replicas, safeFactor, 2*dead) {
-		r.joinAs(ring.Member{Address: r.newAddress()}, 0)
+		r.joinAs(ring.Member{Address: r.newAddress()}, 0) // see [exempt.OperatorAddsNode]
 	}
 }
 
@@ -107,6 +109,7 @@ func (r *run) removeDeadForLevel() {
 		n := actors.NodeID(member.ID)
 		removable := m.Dead(member) && member.State != ring.Removing && !slices.Contains(r.servers, n)
 		if r.lacksLevel() && r.fleet.unanswered == 0 && removable {
+			r.exemptions.Note(exempt.DeadMemberHoldsLevel)
 			r.remove(nil, n)
 		}
 	}
@@ -192,7 +195,7 @@ func (r *run) checkControllerIdle() {
 		}
 	})
 	r.world.RunUntil(r.over, idleTime)
-	if hasSuspect && asked > maxIdleRounds {
+	if asked > maxIdleRounds && r.excuses(exempt.SuspectAfterHealing, hasSuspect) {
 		r.endOutliers()
 		r.world.RunUntil(r.over, idleTime)
 		asked = 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -41,7 +42,8 @@ func (r *run) checkJournal(n actors.NodeID) {
 		r.failf(check.JournalsCompacted, "node %v has %d bytes of entries that no snapshot covers; the journal generation size is %d",
 			n, live, generation)
 	}
-	if !r.eventually(backupPatience, func() bool { return r.overgrownJournal(n) == "" }) {
+	isCompacted := func() bool { return r.overgrownJournal(n) == "" }
+	if !isCompacted() && !r.excuses(exempt.PostponedCompaction, r.eventually(backupPatience, isCompacted)) {
 		r.failf(check.JournalsCompacted, "node %v has not compacted %s", n, r.overgrownJournal(n))
 	}
 }
@@ -54,7 +56,7 @@ func (r *run) overgrownJournal(n actors.NodeID) string {
 		}
 		past, grown := growth(r.disks[n].Durable(log))
 		limit := max(r.settings().GenerationBytes, 2*past)
-		if r.keepsEntriesForArchive(n) {
+		if grown > limit && r.excuses(exempt.ArchiveBehind, r.keepsEntriesForArchive(n)) {
 			limit *= 2
 		}
 		if grown > limit {
@@ -112,8 +114,7 @@ func growth(records [][]byte) (past, grown int) {
 // observed. The status is requested twice at once, so that the second request arrives while the node is asking its
 // replicas.
 func (r *run) checkStatus() {
-	// On an ordered link, one late packet holds up all heartbeats, and the receiver is then right to report a silent node.
-	if n := r.plan.Network; n.Tail > 0 && n.Lanes > 0 {
+	if n := r.plan.Network; r.excuses(exempt.StallingLinks, n.Tail > 0 && n.Lanes > 0) {
 		r.endOutliers()
 		r.waitFor(func() bool { return false }, min(1000*n.Latency, healLimit))
 	}
@@ -254,10 +255,12 @@ func (r *run) compareReplicas(n actors.NodeID, status wire.NodeStatus) {
 		case !told && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
 			r.failf(check.StatusTrue, "idle node %v reports no status for its replica of %v", n, g)
 		case s.Raft.Snapshot > r.monitor.consensus.Replica(g, check.Node(n)).Snapshot && r.disks[n].Waiting() > 0:
-			// A slow snapshot has just been completed, and the journal is still recording it.
+			r.exemptions.Note(exempt.UnrecordedSnapshot)
 		case told && r.monitor.consensus.DiskUntouched(g, check.Node(n)):
 			r.monitor.consensus.StatusReported(g, s.Raft)
 			r.checkLog(n, g, s.Raft)
+		case told && r.monitor.consensus.Configuration(g).Has(check.Node(n)):
+			r.exemptions.Note(exempt.DamagedFile)
 		}
 	}
 }
@@ -272,10 +275,10 @@ func (r *run) checkLog(n actors.NodeID, g check.Group, s raft.Status) {
 	due := max(c.SnapshotBytes, r.snapshotBytes(n, g, s.Snapshot))
 	// After a failed snapshot, the next is due when the log has grown by the same amount again. That also holds for a
 	// snapshot that was refused because the same snapshot was being fetched.
-	due *= 2 + int(r.disks[n].Counts().Files.Failures)
-	if behind := r.monitor.consensus.LogBytes(g, s.Snapshot+1, s.Last); behind > due {
+	behind, afterFailures := r.monitor.consensus.LogBytes(g, s.Snapshot+1, s.Last), due*(2+int(r.disks[n].Counts().Files.Failures))
+	if behind > due && !r.excuses(exempt.FailedSnapshot, behind <= afterFailures) {
 		r.failf(check.LogsCompacted, "%v: node %v has %d bytes of log after its snapshot, but a new snapshot is due after %d",
-			g, n, behind, due)
+			g, n, behind, afterFailures)
 	}
 }
 

@@ -46,7 +46,19 @@ const (
 )
 
 // runsDrills reports whether the drills of expiry and blocking commands can run.
-func (r *run) runsDrills() bool { return !r.elastic() && r.regular() }
+func (r *run) runsDrills() bool {
+	return !r.excuses(exempt.DrillNeedsFixedMap, r.elastic()) && !r.excuses(exempt.DrillNeedsExactTimes, !r.regular())
+}
+
+// runsClockDrills is [run.runsDrills] for the drills that also need exact wall clocks.
+func (r *run) runsClockDrills() bool {
+	return r.runsDrills() && !r.excuses(exempt.DrillNeedsExactTimes, r.clockError() != time.Millisecond)
+}
+
+// lacks returns missing, which says that the cluster lacks something without which the drill is skipped.
+func (d *drill) lacks(missing bool) bool {
+	return d.run.excuses(exempt.DrillLacksPrecondition, missing)
+}
 
 // regular reports whether the healed cluster has two clients, and is fast and predictable enough for exact
 // expectations.
@@ -62,6 +74,7 @@ func (r *run) regular() bool {
 
 // play runs drills one after the other, on a network without latency outliers.
 func (r *run) play(steps []step) {
+	r.excuses(exempt.SteadyDrill, r.plan.Network.Tail > 0)
 	r.endOutliers()
 	var d *drill
 	syncing := map[actors.NodeID][]time.Duration{}
@@ -108,7 +121,7 @@ func (d *drill) followers() (nodes []actors.NodeID) {
 func (d *drill) sleep(duration time.Duration) { d.run.world.RunUntil(d.run.over, max(duration, 0)) }
 
 // expect ends the drill unless ok is true. It also reports a violation, unless an election or a slow sync has voided
-// the drill.
+// the drill. Use [drill.require] for a lost write, a doubled write or a stale read, which nothing voids.
 func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	if ok || d.ended {
 		return
@@ -116,7 +129,7 @@ func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	d.ended = true
 	d.sleep(promptly) // a slow sync may be in progress
 	elected := d.run.monitor.consensus.NewestTerm(d.group()) != d.term
-	if !d.run.over() && !d.run.excused.Excuses(exempt.ElectionInDrill, elected) && !d.run.excused.Excuses(exempt.SlowSyncInDrill, d.stalled) {
+	if !d.run.over() && !d.run.excuses(exempt.ElectionInDrill, elected) && !d.run.excuses(exempt.SlowSyncInDrill, d.stalled) {
 		d.run.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
 	}
 }

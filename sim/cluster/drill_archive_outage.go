@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -31,7 +32,7 @@ func (r *run) checkArchiveOutage() {
 	const snapshots, writes, pause = 3, 16, 4 * time.Second
 	a, limits := &r.archiving, r.plan.Limits
 	mayLackSpace := limits.Scale > 0 || limits.Generation > 0 || limits.Memory > 0 || r.monitor.limitedDisks
-	if !a.isRecorded || mayLackSpace || r.over() {
+	if r.over() || r.excuses(exempt.DrillLacksPrecondition, !a.isRecorded) || r.excuses(exempt.DrillExceedsLimits, mayLackSpace) {
 		return
 	}
 	r.waitFor(func() bool { return r.newestMap().LastArchive != 0 }, healLimit)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -11,7 +12,10 @@ import (
 // checkWithoutDirectory stops a majority of the directory group in a settled cluster, provided that some partition
 // keeps its own majority. That partition must keep accepting writes. A quarter of the plans do this.
 func (r *run) checkWithoutDirectory() {
-	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 || !r.whole() || len(r.fleet.lost) > 0 {
+	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 {
+		return
+	}
+	if r.excuses(exempt.DrillLacksPrecondition, !r.whole() || len(r.fleet.lost) > 0) {
 		return
 	}
 	locked := r.writeWithoutDirectory()
@@ -49,7 +53,7 @@ func (r *run) writeWithoutDirectory() (locked int) {
 		locked = -1
 		switch {
 		case r.waitFor(func() bool { return writable[p] }, healLimit):
-		case !keepsMajority(m.Owners[0]) && r.monitor.rounds.Locked(p):
+		case r.excuses(exempt.InterruptedRound, !keepsMajority(m.Owners[0]) && r.monitor.rounds.Locked(p)):
 			locked = p
 		default:
 			r.failf(check.Progress, "%v has a majority, but accepts no writes while the directory group has no majority", groupAt(p))
@@ -61,5 +65,6 @@ func (r *run) writeWithoutDirectory() (locked int) {
 		r.checkSettled()
 		return locked
 	}
+	r.exemptions.Note(exempt.DrillLacksPrecondition)
 	return -1
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 )
@@ -37,7 +38,7 @@ const (
 
 // checkExpiryDrills runs the expiry drills, if all clocks have been exact.
 func (r *run) checkExpiryDrills() {
-	if r.plan.Work.Expiring > 0 && r.runsDrills() && r.clockError() == time.Millisecond {
+	if r.plan.Work.Expiring > 0 && r.runsClockDrills() {
 		r.play(expiryDrills)
 	}
 }
@@ -112,7 +113,7 @@ func (d *drill) writeWhenDue() {
 	for _, r := range results {
 		told = append(told, r.Number)
 	}
-	d.expect(slices.Equal(told, []int64{1, 0, 1, 0}), check.ExpiredStayAbsent, "writes found expired keys: %v", results)
+	d.require(slices.Equal(told, []int64{1, 0, 1, 0}), check.ExpiredStayAbsent, "writes found expired keys: %v", results)
 	d.sleep(expiryLag + promptly)
 }
 
@@ -122,7 +123,7 @@ func (d *drill) expireIdly() {
 	keys := manyKeys
 	// With a tiny message size, sending this many keys would take longer than their TTL.
 	tinyPieces := d.run.plan.Limits.Message > 0 && d.run.plan.Limits.Message < 4<<10
-	if d.run.plan.Seed.Stream("many keys").Chance(0.5) && !tinyPieces {
+	if d.run.plan.Seed.Stream("many keys").Chance(0.5) && !d.run.excuses(exempt.DrillExceedsLimits, tinyPieces) {
 		keys = veryManyKeys
 	}
 	d.run.makeSpace(loggedCopies, keys, len(d.key("1000")))
@@ -154,11 +155,11 @@ func (d *drill) leadAhead() {
 	undo := d.shiftClocks(40*time.Second, d.leader())
 	d.expect(!d.exists(), check.ExpiryOnTime, "a key still exists after it expired by the leader's clock")
 	undo()
-	d.expect(!d.exists(), check.ExpiredStayAbsent, "an expired key reappeared")
+	d.require(!d.exists(), check.ExpiredStayAbsent, "an expired key reappeared")
 }
 
 func (d *drill) leadWrongly() {
-	if len(d.followers()) < 2 {
+	if d.lacks(len(d.followers()) < 2) {
 		return
 	}
 	for _, by := range []time.Duration{wrongBy, -wrongBy} {
@@ -170,7 +171,7 @@ func (d *drill) leadWrongly() {
 }
 
 func (d *drill) electWrongClock() {
-	if followers := d.followers(); len(followers) >= 2 {
+	if followers := d.followers(); !d.lacks(len(followers) < 2) {
 		d.putExpiring(1, longTTL)
 		d.shiftClocks([]time.Duration{wrongBy, -wrongBy}[d.run.plan.Seed.Stream("wrong leader").IntN(2)], followers[0])
 		d.changeLeader(followers[0])
@@ -191,7 +192,7 @@ func (d *drill) expectTrueTime() {
 
 // followWrongly sets the leader's clock back and the followers' clocks forward.
 func (d *drill) followWrongly() {
-	if len(d.followers()) < 2 {
+	if d.lacks(len(d.followers()) < 2) {
 		return
 	}
 	d.putExpiring(1, longTTL)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
@@ -26,6 +27,11 @@ func (r *run) ask(partition int, op store.Op) store.Result {
 		return store.Result{}
 	}
 	return results[0]
+}
+
+// prepares runs a write that a drill needs, and reports whether it has succeeded. Otherwise the rest of the drill is skipped.
+func (r *run) prepares(op store.Op) bool {
+	return !r.excuses(exempt.FailedPreparation, r.ask(0, op).Code != store.OK)
 }
 
 // call submits a call through a client, and waits for its results.
@@ -152,11 +158,16 @@ func (r *run) writeToFullMemory(partition int) {
 			}
 			return got != 0 && got != store.DiskFull
 		}
-		// A small volume may refuse the write first. A script that is uploaded in pieces is refused with its first piece.
-		if !r.eventually(healLimit, answered) || r.over() {
+		if !r.eventually(healLimit, answered) {
+			if !r.excuses(exempt.FullVolume, r.plan.Volume() > 0) {
+				r.failf(check.MemoryLimited, "%s got no result within %v while the memory of %v was full", w.name, healLimit, groupAt(partition))
+			}
 			return
 		}
-		if got != want && !(got == store.OutOfMemory && r.plan.Limits.Message > 0) {
+		if r.over() {
+			return
+		}
+		if got != want && !r.excuses(exempt.RefusedUpload, got == store.OutOfMemory && r.plan.Limits.Message > 0) {
 			r.failf(check.MemoryLimited, "%s returned %v instead of %v while the memory of %v was full", w.name, got, want, groupAt(partition))
 		}
 		r.insist(check.MemoryLimited, partition, store.Op{Kind: store.Delete, Key: key}, store.OK)
@@ -207,7 +218,7 @@ func (r *run) checkExpiredRemoved() {
 		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), mayHaveExpiring) }) {
 			continue
 		}
-		if r.clockError() > 0 {
+		if !r.excuses(exempt.ClockErrors, r.clockError() == 0) {
 			r.failf(check.ExpiredRemoved, "%v still stores keys with a TTL of %v after %v", groupAt(p), longestTTL, limit)
 		}
 		r.waitQuiet("while keys are waiting to expire")
@@ -242,7 +253,7 @@ func (r *run) checkWaitersInOrder() {
 	r.waitQuiet("before clients block")
 	term, probes := consensus.NewestTerm(g), r.countDiskProbes(raft.GroupID(g))
 	fail := func(rule, format string, args ...any) {
-		if consensus.NewestTerm(g) == term && !r.over() {
+		if !r.over() && !r.excuses(exempt.ElectionInDrill, consensus.NewestTerm(g) != term) {
 			r.failf(rule, "%v: %s", g, fmt.Sprintf(format, args...))
 		}
 	}
@@ -252,12 +263,13 @@ func (r *run) checkWaitersInOrder() {
 	r.waitForAnswers() // a first attempt whose answer is late adds a log entry, even after its waiter was parked
 	entries, comparison := consensus.Committed(g), r.countComparison(g)
 	r.world.RunUntil(r.over, idleTime)
-	if added := int(consensus.Committed(g)-entries) - *probes - *comparison; added > 0 {
+	added := int(consensus.Committed(g) - entries)
+	if added > 0 && !r.excuses(exempt.BackgroundEntries, added <= *probes+*comparison) {
 		fail(check.WaitingIsFree, "the commit index rose by %d during %v in which clients were only waiting", added, idleTime)
 	}
 	for i := range 2 * lineLength {
 		element, parked := fmt.Sprint("element-", i), l.join()
-		if r.ask(0, doOp("RPUSH", l.key, element)).Code != store.OK {
+		if !r.prepares(doOp("RPUSH", l.key, element)) {
 			return
 		}
 		taker := func() int {
@@ -268,9 +280,11 @@ func (r *run) checkWaitersInOrder() {
 		r.waitFor(func() bool { return taker() >= 0 }, healLimit)
 		switch got := taker(); {
 		case got < 0:
-			fail(check.WaitersServed, "%d of the clients stayed blocked for %v although an element was available", len(l.waiters)-i, healLimit)
+			if !r.over() {
+				r.failf(check.WaitersServed, "%v: %d of the clients stayed blocked for %v although an element was available", g, len(l.waiters)-i, healLimit)
+			}
 			return
-		case l.waiters[got].Err != nil: // its session has expired
+		case r.excuses(exempt.ForgottenSession, l.waiters[got].Err != nil):
 			return
 		case got != i:
 			fail(check.WaitersInOrder, "waiter %d received an element before waiter %d", got+1, i+1)

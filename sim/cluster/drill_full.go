@@ -160,7 +160,7 @@ func (f *fullCluster) watchMemory() {
 	}
 	m := f.run.newestMap()
 	for _, n := range f.run.servers {
-		// The statuses that the coordinator relies on may lack the last two rounds.
+		// The statuses that the coordinator relies on may lack the last two rounds ([exempt.LateMemoryReports]).
 		limit := f.run.memoryLimit(n, max(f.capacity, f.fullest))
 		held, most := f.needed(m, ring.NodeID(n)), limit*overshootPercent/100+limit/16
 		f.require(held <= most, check.MovesFit, "moves brought %d bytes to node %v, whose memory limit is %d", held, n, limit)

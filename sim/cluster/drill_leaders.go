@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -110,18 +111,14 @@ func (d *drill) slowMaster() {
 	if !ok || !d.needs(d.run.plan.Disk.Sync == time.Millisecond, "syncs of 1 ms") {
 		return
 	}
+	d.run.exemptions.Note(exempt.SteadyDrill)
 	slow := func(nodes ...actors.NodeID) (lift func()) {
 		var lifts []func()
 		for _, n := range nodes {
-			d.run.monitor.inexact(check.Node(n))
 			// Slowed down, the rare long syncs would take seconds. A disk with three of them is rightly marked as stalling.
-			lifts = append(lifts, d.run.disks[n].Slow(slowFactor), d.run.disks[n].Steady())
+			lifts = append(lifts, d.run.slowDown(n, slowFactor), d.run.disks[n].Steady())
 		}
-		return func() {
-			for _, lift := range lifts {
-				lift()
-			}
-		}
+		return liftAll(lifts...)
 	}
 	// The leader is not checked, because Raft itself hands over briefly if a single sync takes a second.
 	requireUnmarked := func(although string) {

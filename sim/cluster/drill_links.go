@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -244,7 +245,9 @@ func (t *transfer) burstOfLongValues() {
 	size := 3_000_000
 	if t.chance.IntN(2) == 0 {
 		if t.run.settings().MemoryBudget == smallestBudget { // it refuses a command of more than 42 MiB
-			t.bytes = min(t.bytes, 43_000_000)
+			const longest = 43_000_000
+			t.run.excuses(exempt.DrillExceedsLimits, t.bytes > longest)
+			t.bytes = min(t.bytes, longest)
 		}
 		size = t.bytes
 	}

@@ -100,7 +100,7 @@ func (r *run) runDrill() {
 
 // needs reports whether a precondition of the drill holds, and adds a note to the trace if it does not.
 func (d *drill) needs(holds bool, what string) bool {
-	if !holds {
+	if d.lacks(!holds) {
 		d.run.world.Note(drillSkipped + d.name + " needs " + what)
 	}
 	return holds

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -32,7 +33,7 @@ const (
 // checkRoundDrills runs the drills for work across partitions.
 func (r *run) checkRoundDrills() {
 	maySpan := r.places.Partitions() > 1 || r.elastic()
-	if r.plan.Work.Families() > 0 && maySpan && r.plan.Volume() == 0 && r.runsDrills() {
+	if r.plan.Work.Families() > 0 && maySpan && r.runsDrills() && !r.excuses(exempt.DrillExceedsLimits, r.plan.Volume() > 0) {
 		r.play(r.roundDrills())
 	}
 }
@@ -109,7 +110,7 @@ func (d *drill) popRandomMember() {
 	results := d.do(d.op("SADD $set a b c d e f g h"), d.op("SPOP $set"), d.counter(store.Add, other))
 	popped := strings.TrimSpace(strings.TrimPrefix(string(results[1].Value), "$1"))
 	left := d.do(d.op("SISMEMBER $set " + cmp.Or(popped, "none")))
-	d.expect(string(left[0].Value) == ":0\r\n", check.StepsAtomic, "SPOP returned %q, which is still a member", popped)
+	d.require(string(left[0].Value) == ":0\r\n", check.StepsAtomic, "SPOP returned %q, which is still a member", popped)
 }
 
 // persistUnderLock removes the TTL of a key in a round, and delays the release until that TTL has passed.
@@ -127,7 +128,7 @@ func (d *drill) persistUnderLock() {
 	d.run.world.Resume(coordinator)
 	persisted := string(d.await(q)[0].Value) == ":1\r\n" // false if the key had already expired by the coordinator's clock
 	present := d.do(d.counter(store.Get, 1))[0].Code == store.OK
-	d.expect(present || !persisted, check.LocksKept, "the key has expired although PERSIST had removed its TTL")
+	d.require(present || !persisted, check.LocksKept, "the key has expired although PERSIST had removed its TTL")
 }
 
 // crashCoordinator crashes the coordinator's node in the middle of a round. The client gives up, so only the next
@@ -136,7 +137,7 @@ func (d *drill) crashCoordinator(afterDecision bool) {
 	d.follow(0)
 	down, rounds := []actors.NodeID{d.leader()}, d.run.monitor.rounds
 	alive := d.partitionsWithout(down)
-	if len(alive) < 2 || alive[0] != 0 {
+	if d.lacks(len(alive) < 2 || alive[0] != 0) {
 		return
 	}
 	other := alive[1]
@@ -150,14 +151,14 @@ func (d *drill) crashCoordinator(afterDecision bool) {
 	d.expect(released, check.LocksReleased, "keys are still locked %v after the election", failoverLimit)
 	counts := d.do(d.counter(store.Get, 0), d.counter(store.Get, other))
 	first, second := string(counts[0].Value), string(counts[1].Value)
-	d.expect(first == second && (first == "2" || !afterDecision), check.StepsAtomic, "the two counters are %q and %q", first, second)
+	d.require(first == second && (first == "2" || !afterDecision), check.StepsAtomic, "the two counters are %q and %q", first, second)
 }
 
 // avoidLostPartition makes one partition lose its majority. A call that needs it must not hold up the calls that do
 // not, even on the same keys, and must run when the partition is back.
 func (d *drill) avoidLostPartition() {
 	down, alive, lost := d.chooseLoss()
-	if down == nil {
+	if d.lacks(down == nil) {
 		return
 	}
 	d.await(d.increment(d.run.clients[0], 0, alive[1], lost))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -32,13 +33,14 @@ func evalOp(text string, keys ...string) store.Op {
 	return store.NewScript([]byte(text)).Op(doOp(keys...).Args, len(keys), false)
 }
 
-// findPartition returns the first partition other than 0 for which fits is true. It reports false if there is none.
+// findPartition returns the first partition other than 0 for which fits is true. If there is none, the drill is skipped.
 func (d *drill) findPartition(fits func(partition int) bool) (partition int, found bool) {
 	for p := 1; p < d.run.partitions(); p++ {
 		if fits(p) {
 			return p, true
 		}
 	}
+	d.run.exemptions.Note(exempt.DrillLacksPrecondition)
 	return 0, false
 }
 
@@ -99,14 +101,14 @@ func (d *drill) failManyCommands() {
 	}
 	d.run.monitor.rounds.TakeMostAttempts()
 	for _, result := range d.do(transaction...)[1:] {
-		d.expect(strings.HasPrefix(string(result.Value), "-WRONGTYPE"), check.Linearizability, "LMOVE to a string returned %v", result)
+		d.require(strings.HasPrefix(string(result.Value), "-WRONGTYPE"), check.Linearizability, "LMOVE to a string returned %v", result)
 	}
 	caught := d.do(evalOp(fmt.Sprintf(`local caught = 0
 		for i = 1, %d do
 		  if not pcall(function() redis.call('LPUSH', KEYS[2], i) redis.call('DEL', KEYS[1]) end) then caught = caught + 1 end
 		end
 		return caught`, failures), list, text))[0]
-	d.expect(string(caught.Value) == fmt.Sprintf(":%d\r\n", failures), check.Linearizability, "a script that counts its errors returned %v", caught)
+	d.require(string(caught.Value) == fmt.Sprintf(":%d\r\n", failures), check.Linearizability, "a script that counts its errors returned %v", caught)
 	attempts := d.run.monitor.rounds.TakeMostAttempts()
 	d.expect(attempts < failures/3, check.LockWaitsShort, "a round with %d errors kept its locks for %d attempts", failures, attempts)
 }
@@ -114,7 +116,7 @@ func (d *drill) failManyCommands() {
 // discardReplies runs a script that ignores a reply which the coordinator assembles from several guessed results.
 func (d *drill) discardReplies() {
 	result := d.do(evalOp("redis.call('XREAD', 'STREAMS', KEYS[1], KEYS[2], 0, 0) return 1", d.keyAt(0, "stream"), d.keyAt(1, "stream")))[0]
-	d.expect(string(result.Value) == ":1\r\n", check.Linearizability, "the script returned %v", result)
+	d.require(string(result.Value) == ":1\r\n", check.Linearizability, "the script returned %v", result)
 }
 
 // correctedElsewhere returns a partition at [store.CorrectionLevel] whose leader is not the coordinator's node.
@@ -136,7 +138,7 @@ func (d *drill) expireBetweenClocks() {
 	get := store.Op{Kind: store.Get, Key: key}
 	during := d.do(store.Op{Kind: store.PutExpiring, Key: key, ExpiresAt: deadline.UnixMilli()}, get, d.counter(store.Add, 0))[1]
 	after := d.do(get)[0]
-	d.expect(during.Code == store.OK || after.Code == store.Absent, check.ExpiredStayAbsent, "a key that a round has seen expire is present again")
+	d.require(during.Code == store.OK || after.Code == store.Absent, check.ExpiredStayAbsent, "a key that a round has seen expire is present again")
 	d.do(store.Op{Kind: store.Delete, Key: key})
 }
 

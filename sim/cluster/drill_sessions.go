@@ -3,6 +3,7 @@ package cluster
 import (
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -39,7 +40,7 @@ func (d *drill) try(in *router.Session, linearizable bool, op store.Op) *request
 // has reached, and no read that needs a leader.
 func (d *drill) readAtLastReplica() {
 	followers := d.followers()
-	if len(followers) == 0 {
+	if d.lacks(len(followers) == 0) {
 		return
 	}
 	last := followers[d.run.plan.Seed.Stream("last replica").IntN(len(followers))]
@@ -49,7 +50,7 @@ func (d *drill) readAtLastReplica() {
 	get := store.Op{Kind: store.Get, Key: d.key("a")}
 	writer, traveler := router.NewSession(router.SessionConfig{}), router.NewSession(router.SessionConfig{})
 	bounded := router.NewSession(router.SessionConfig{MaxStaleness: drillStaleness})
-	expiring := d.run.clockError() > 0 && d.run.clockError() < replicaSearch/4
+	expiring := !d.run.excuses(exempt.DrillNeedsExactTimes, d.run.clockError() == 0 || d.run.clockError() >= replicaSearch/4)
 	if expiring {
 		d.putExpiring(1, replicaSearch)
 	}
@@ -77,9 +78,12 @@ func (d *drill) readAtLastReplica() {
 	}
 	d.sleep(drillStaleness)
 	q := d.try(bounded, false, get)
-	d.expect(q.Err != nil, check.StalenessBounded, "a read with a MaxStaleness of %v succeeded although no leader has run for that long", drillStaleness)
+	hasFailed := func(q *request) bool {
+		return q.Err != nil || d.run.excuses(exempt.ElectionInDrill, d.leader() == last)
+	}
+	d.require(hasFailed(q), check.StalenessBounded, "a read with a MaxStaleness of %v succeeded although no leader has run for that long", drillStaleness)
 	q = d.try(writer, true, get)
-	d.expect(q.Err != nil, check.SyncCatchesUp, "Sync succeeded without a leader")
+	d.require(hasFailed(q), check.SyncCatchesUp, "Sync succeeded without a leader")
 	if expiring {
 		q = d.try(writer, false, store.Op{Kind: store.Get, Key: d.key("0")})
 		d.expect(q.Err != nil, check.ExpiryOnTime, "a replica answered %v for a key that has expired by its clock, and not by its log", q.Results)
@@ -87,13 +91,16 @@ func (d *drill) readAtLastReplica() {
 	for _, reader := range []struct {
 		name string
 		*router.Session
+		followsWrite bool
 	}{
-		{"a new session", router.NewSession(router.SessionConfig{})},
-		{"the session that wrote the key", writer},
-		{"a session with its token", router.NewSession(router.SessionConfig{After: writer.Token()})},
-		{"a session that has written to another partition", traveler},
+		{"a new session", router.NewSession(router.SessionConfig{}), false},
+		{"the session that wrote the key", writer, true},
+		{"a session with its token", router.NewSession(router.SessionConfig{After: writer.Token()}), true},
+		{"a session that has written to another partition", traveler, false},
 	} {
 		q := d.try(reader.Session, false, get)
+		isStale := reader.followsWrite && q.done && q.Err == nil && string(q.Results[0].Value) != "written"
+		d.require(!isStale, check.ReadsOutliveLeaders, "only node %v runs, and %s has missed the write there", last, reader.name)
 		d.expect(q.done && q.Err == nil && string(q.Results[0].Value) == "written", check.ReadsOutliveLeaders,
 			"only node %v runs, and %s cannot read there: results %v, error %v", last, reader.name, q.Results, q.Err)
 	}

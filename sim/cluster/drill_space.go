@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -62,8 +63,7 @@ const (
 
 // checkFullDisks fills all volumes with data, and then fills one volume with the files of another process.
 func (r *run) checkFullDisks() {
-	// A memory limit would refuse the writes first.
-	if r.plan.Volume() == 0 || r.plan.Limits.Memory > 0 || r.plan.Drill.FillsCluster() {
+	if r.plan.Volume() == 0 || r.excuses(exempt.TwoLimits, r.plan.Limits.Memory > 0 || r.plan.Drill.FillsCluster()) {
 		return
 	}
 	f := &filling{run: r, valueBytes: r.plan.Volume() / valuesPerVolume, states: map[actors.NodeID]wire.DiskState{}}
@@ -107,7 +107,7 @@ func (r *run) makeSpace(copies, keys, keyBytes int) {
 			enlarged = true
 		}
 	}
-	if enlarged {
+	if r.excuses(exempt.EnlargedVolume, enlarged) {
 		r.world.RunUntil(r.over, time.Second)
 	}
 }
@@ -216,7 +216,8 @@ func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) 
 			case errors.Is(c.Err, router.ErrDiskFull), c.Err == nil && outcomeOf(c.Results) == store.DiskFull:
 				f.refused++
 			case errors.Is(c.Err, router.ErrUnknown) && f.unlogged > unlogged && f.run.plan.Network.Duplicate > 0:
-				f.refused++ // the client cannot rule out that another copy of its request was accepted
+				f.run.exemptions.Note(exempt.DuplicatedRefusal)
+				f.refused++
 			case c.Err == nil && outcomeOf(c.Results) == store.OK:
 				stored = append(stored, key)
 			case c.Err == nil:
@@ -286,14 +287,13 @@ func (f *filling) writeInEveryWay() {
 		}
 		f.stored = append(f.stored, f.put([]way{w}, f.valueBytes, keys...)...)
 	}
-	if !f.run.waitFor(f.converged, refusalTimeout) { // a starved replica does not hold the data
+	if f.run.excuses(exempt.StarvedReplica, !f.run.waitFor(f.converged, refusalTimeout)) {
 		return
 	}
 	for _, n := range f.run.running() {
-		if member, _ := f.run.groupMap().Member(ring.NodeID(n)); member.LeftBehind { // its partitions may outgrow it
-			continue
-		}
-		if needed, volume := f.run.neededBytes(n), f.run.volumeOf(n); needed > volume-volume/32 {
+		member, _ := f.run.groupMap().Member(ring.NodeID(n))
+		needed, volume := f.run.neededBytes(n), f.run.volumeOf(n)
+		if needed > volume-volume/32 && !f.run.excuses(exempt.StarvedReplica, member.LeftBehind) {
 			f.run.failf(check.DiskLimited, "node %v needs %d of its %d bytes to store its data and to replace a snapshot",
 				n, needed, volume)
 		}
@@ -332,7 +332,9 @@ func (f *filling) deleteHalf() {
 // returnToTooMuch stops the first server, and makes the others store more than its volume holds. When it returns it
 // lacks the space for entries and snapshots, but deletions must still reach it.
 func (f *filling) returnToTooMuch() {
-	if f.run.elastic() || f.run.plan.Cluster.Replication < safeFactor || len(f.run.running()) < len(f.run.servers) || f.run.volumeOf(2) == f.run.volumeOf(1) {
+	r := f.run
+	isUnsuited := r.plan.Cluster.Replication < safeFactor || len(r.running()) < len(r.servers) || r.volumeOf(2) == r.volumeOf(1)
+	if r.excuses(exempt.DrillNeedsFixedMap, r.elastic()) || r.excuses(exempt.DrillLacksPrecondition, isUnsuited) {
 		return
 	}
 	f.run.world.Crash(1)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -16,7 +17,7 @@ const maxAwaitedGrace = 10 * time.Second
 // period. The partition must refuse new data and keep every copy, even if other servers have space.
 func (f *filling) crowdTogether() {
 	r := f.run
-	if !r.elastic() || r.plan.Elastic.Grace > maxAwaitedGrace {
+	if r.excuses(exempt.DrillLacksPrecondition, !r.elastic() || r.plan.Elastic.Grace > maxAwaitedGrace) {
 		return
 	}
 	r.checkSettled()

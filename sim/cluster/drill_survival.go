@@ -50,6 +50,7 @@ func (d *drill) losePredicted() {
 		}
 		d.sleep(r.plan.Elastic.Grace + rebuildTime)
 		// Each later plan starts from whichever moves have ended by then, so it may find capacity that status could not foresee.
+		// See [exempt.UnforeseenRoom].
 		hasFoundCapacity := loss.Healing == "no room" && r.isRebuilt() && *plans > 1
 		d.require(r.isRebuilt() == (loss.Healing == "complete") || hasFoundCapacity, check.StatusTrue,
 			"status predicted %+v, but the owners are %d and the controller reports %v", loss, r.newestMap().Owners, r.monitor.waits)
@@ -70,7 +71,7 @@ func (r *run) countPlans() *int {
 }
 
 // followBalancing predicts the healing again if balancing changes the placement during the grace period. A prediction is for one
-// placement, and the relief of a filling node may take the capacity that healing would have used.
+// placement, and the relief of a filling node may take the capacity that healing would have used ([exempt.RepeatedPrediction]).
 func (d *drill) followBalancing(view status.View, loss *status.Loss, until time.Duration) {
 	r := d.run
 	m := r.newestMap()

@@ -190,7 +190,7 @@ func (d *drill) comeTogether() {
 	}
 	d.submit(d.run.clients[0], waiters[2], waiters[1], waiters[0])
 	d.run.waitFor(func() bool { return waiters[0].parked && waiters[1].parked && waiters[2].parked }, healLimit)
-	if at := *arrivals; len(at) == len(waiters) && at[2]-at[0] < tie {
+	if at := *arrivals; !d.lacks(len(at) != len(waiters) || at[2]-at[0] >= tie) {
 		d.push("RPUSH $a job-1 job-2 job-3")
 		d.expectInOrder(promptly, waiters...)
 	}
@@ -242,12 +242,12 @@ func (d *drill) timeOut() {
 func (d *drill) expectPresentElement(command string) {
 	q := d.wait(0, command)
 	d.await(q)
-	d.expect(q.got("job-1"), check.WaitersTimeOut, "%s timed out although an element was available", command)
+	d.require(q.got("job-1"), check.WaitersTimeOut, "%s timed out although an element was available", command)
 }
 
 // waitInTwoPartitions checks that the first key with an element is popped, and that a push to any key ends the wait.
 func (d *drill) waitInTwoPartitions() {
-	if d.run.partitions() < 2 {
+	if d.lacks(d.run.partitions() < 2) {
 		return
 	}
 	other := "{" + string(d.run.keyIn((d.partition+1)%d.run.partitions())) + "}list"
@@ -345,7 +345,7 @@ func (d *drill) resumeFirst(resume func(), waiters ...*request) {
 // waitForNextLeader makes a new waiter and a push reach a new leader, usually before the earlier waiters do.
 func (d *drill) waitForNextLeader(crash bool) {
 	followers, to := d.followers(), actors.NodeID(0)
-	if len(followers) < 2 || d.run.monitor.consensus.Configuration(d.group()).Joint() {
+	if d.lacks(len(followers) < 2 || d.run.monitor.consensus.Configuration(d.group()).Joint()) {
 		return
 	}
 	if !crash {

@@ -184,6 +184,9 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 	if s.Kind != plan.Crash && s.Kind != plan.Stop {
 		r.monitor.protocol.FaultInjected()
 	}
+	if f := s.Kind.Family(); f == plan.Cuts || f == plan.Clogs || f == plan.Pauses || f == plan.SlowDisks {
+		lift = liftAll(lift, r.monitor.protocol.FaultLifted) // the other faults may leave damage or change the members
+	}
 	if f := s.Kind.Family(); f == plan.Cuts || f == plan.Clogs {
 		r.hintEnded(n) // a false hint: n is alive, and may serve reads
 	}
@@ -328,8 +331,7 @@ const slowFactor = 100
 // slowNode makes a node compute slowly.
 func (r *run) slowNode(_ *plan.Strike, n actors.NodeID) func() {
 	r.world.SetCost(n, slowFactor*r.cost(n))
-	r.noteCost(n, slowFactor*r.cost(n))
-	return func() { r.world.SetCost(n, r.cost(n)) }
+	return liftAll(r.noteCost(n, slowFactor*r.cost(n)), func() { r.world.SetCost(n, r.cost(n)) })
 }
 
 // crashClient ends the process of a client. A new process later replaces it and continues its threads.
@@ -396,7 +398,10 @@ func (r *run) driftClock(s *plan.Strike, n actors.NodeID) func() {
 	before := clock.Drift()
 	clock.SetDrift(int64(s.Drift))
 	r.noteDrift(n, s.Drift)
-	return func() { clock.SetDrift(before) }
+	return func() {
+		clock.SetDrift(before)
+		r.monitor.setIrregular(n, max(before, -before) > maxExactDrift)
+	}
 }
 
 // isolate cuts a node off from the other servers, and perhaps from the clients as

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
@@ -93,7 +94,7 @@ func (r *run) keepAwayAfterHealing() {
 
 // keepAway begins the absences of a period, provided that every group can still commit without their servers.
 func (r *run) keepAway(period plan.Period) {
-	if r.mayNeedAll() {
+	if len(r.plan.Absent) == 0 || r.excuses(exempt.AbsenceNeedsMajority, r.mayNeedAll()) {
 		return
 	}
 	for i := range r.plan.Absent {
@@ -106,6 +107,8 @@ func (r *run) keepAway(period plan.Period) {
 			a.From, a.To = r.world.Now(), 0
 			r.absent[n] = append(r.absent[n], r.separate(*a))
 			r.world.Note(fmt.Sprintf("node %d stays away: %s", a.Node, a.How()))
+		} else {
+			r.exemptions.Note(exempt.AbsenceNeedsMajority)
 		}
 	}
 }
@@ -204,8 +207,7 @@ func (r *run) separate(a plan.Absence) (back func()) {
 	case plan.Paused:
 		return r.pause(nil, n)
 	case plan.SlowSyncs:
-		r.monitor.inexact(check.Node(n))
-		return r.disks[n].Slow(slowFactor)
+		return r.slowDown(n, slowFactor)
 	case plan.FrozenDisk:
 		return r.stickDisk(nil, n)
 	case plan.CrawlingDisk:
@@ -228,7 +230,7 @@ func (r *run) separate(a plan.Absence) (back func()) {
 		r.world.Note(fmt.Sprintf("packets of node %v are lost with probability %v", n, links.loss))
 	}
 	r.monitor.protocol.FaultInjected()
-	return r.network.Add("absent, "+string(a.Kind), links)
+	return liftAll(r.network.Add("absent, "+string(a.Kind), links), r.monitor.protocol.FaultLifted)
 }
 
 const (

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
@@ -200,6 +201,7 @@ func introducesMembers(m ring.Map) bool {
 // because it missed them or joined without being told of them. Otherwise n would mistake the copy for the original.
 func (r *run) shieldFromOldCopy(n actors.NodeID) {
 	if old := r.monitor.onOldCopy; old != 0 {
+		r.exemptions.Note(exempt.ShieldedNode)
 		r.copies.shields = append(r.copies.shields, r.network.Add("old copy", network.Partition{{old}, {n}}))
 	}
 }

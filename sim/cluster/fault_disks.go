@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -13,26 +14,22 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// slowDisk slows a disk down. Slowdowns do not stack, because two would exceed every timeout.
+// slowDisk slows a disk down.
 func (r *run) slowDisk(_ *plan.Strike, n actors.NodeID) func() {
-	if r.disksHit.slowed[n] {
+	if r.excuses(exempt.StackedSlowdown, r.disksHit.slowed[n]) {
 		return nil
 	}
 	r.disksHit.slowed[n] = true
-	r.monitor.inexact(check.Node(n))
-	lift := r.disks[n].Slow(slowFactor)
-	return func() {
-		r.disksHit.slowed[n] = false
-		lift()
-	}
+	return liftAll(r.slowDown(n, slowFactor), func() { r.disksHit.slowed[n] = false })
+}
+
+// slowDown makes the operations of a disk take factor times as long.
+func (r *run) slowDown(n actors.NodeID, factor int) (lift func()) {
+	return liftAll(r.monitor.inexact(check.Node(n)), r.disks[n].Slow(factor))
 }
 
 func (r *run) stickDisk(_ *plan.Strike, n actors.NodeID) func() {
-	freed, lift := r.monitor.stuck(check.Node(n)), r.disks[n].Stick()
-	return func() {
-		freed()
-		lift()
-	}
+	return liftAll(r.monitor.stuck(check.Node(n)), r.disks[n].Stick())
 }
 
 // exhaustFiles prevents a node from opening files. The node must neither halt nor slow down.
@@ -41,16 +38,14 @@ func (r *run) exhaustFiles(_ *plan.Strike, n actors.NodeID) func() { return r.di
 // failSync makes the next sync of a node fail. The node must halt; a new process
 // finds a disk that works.
 func (r *run) failSync(_ *plan.Strike, n actors.NodeID) func() {
-	r.monitor.excused[n] = true
 	r.disks[n].FailSync()
-	return r.repairDisk(n)
+	return liftAll(r.repairDisk(n), r.monitor.mayHalt(n))
 }
 
 // failAppend makes the next append of a node fail. The following sync reports the failure.
 func (r *run) failAppend(_ *plan.Strike, n actors.NodeID) func() {
-	r.monitor.excused[n] = true
 	r.disks[n].FailAppend()
-	return r.repairDisk(n)
+	return liftAll(r.repairDisk(n), r.monitor.mayHalt(n))
 }
 
 // failFile makes the next write or seal of a file fail. The node must not halt.
@@ -78,13 +73,14 @@ func (r *run) fillDisk(s *plan.Strike, n actors.NodeID) func() {
 	if r.disksHit.filled[n] {
 		return nil
 	}
-	r.disksHit.filled[n], r.monitor.excused[n] = true, true
-	d := r.disks[n]
+	r.disksHit.filled[n] = true
+	d, repaired := r.disks[n], r.monitor.mayHalt(n)
 	d.Limit(d.Used() + int64(s.After) + 1)
 	return func() {
 		r.disksHit.filled[n] = false
 		d.Limit(0)
 		r.restartHalted(n)
+		repaired()
 	}
 }
 
@@ -139,7 +135,9 @@ func (r *run) rotSnapshot(s *plan.Strike, n actors.NodeID) func() {
 
 // canLose reports whether every group can tolerate the loss of its replica on n. After a disk was wiped, no group can,
 // unless a controller has replaced that node.
-func (r *run) canLose(n actors.NodeID) bool {
+func (r *run) canLose(n actors.NodeID) bool { return !r.excuses(exempt.LastCopy, !r.isExpendable(n)) }
+
+func (r *run) isExpendable(n actors.NodeID) bool {
 	if r.elastic() {
 		return r.fleet.minFactor >= safeFactor && r.whole() && r.monitor.directory.Expendable(check.Node(n))
 	}
@@ -243,7 +241,8 @@ func (r *run) wipe(_ *plan.Strike, n actors.NodeID) func() {
 	if r.elastic() && (!knowsOwnID || len(r.disksHit.wiped) > 0 || !r.wellKnown(n)) {
 		return nil
 	}
-	r.disksHit.wiped[n], r.monitor.excused[n] = true, true
+	r.disksHit.wiped[n] = true
+	r.monitor.mayHalt(n) // its data never returns
 	r.world.Crash(n)
 	r.disks[n].Wipe()
 	r.monitor.consensus.DiskWiped(check.Node(n))

@@ -159,7 +159,7 @@ func testWipe(t *testing.T, seed sim.Seed, down int) {
 		}
 	}
 	r.disks[victim].Wipe()
-	r.monitor.excused[victim] = true
+	r.monitor.mayHalt(victim)
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) { refuseToHear(t, e, victim) })
 	r.world.Restart(victim)
 	r.world.Run(5 * time.Second)
@@ -218,7 +218,7 @@ func TestReasonsToHaltOutliveAnOlderCopy(t *testing.T) {
 	}
 	r.failSync(nil, victim)
 	lift()
-	if !r.monitor.excused[victim] || r.monitor.onOldCopy != 0 {
+	if r.monitor.diskFaults[victim] == 0 || r.monitor.onOldCopy != 0 {
 		t.Error("the node is accused when its disk fails")
 	}
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/sim"
-	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -32,25 +31,20 @@ func (r *run) renew(pause time.Duration, f func()) (stop func()) {
 func (r *run) crawlDisk(n actors.NodeID, severity *sim.Stream) (lift func()) {
 	factor := slowFactor * (2 + severity.IntN(19))
 	r.world.Note(fmt.Sprintf("the disk of node %v is %d times slower", n, factor))
-	r.monitor.inexact(check.Node(n))
-	return r.disks[n].Slow(factor)
+	return r.slowDown(n, factor)
 }
 
 // keepDiskFailing injects [plan.FailingDisk].
 func (r *run) keepDiskFailing(n actors.NodeID, severity *sim.Stream) (lift func()) {
-	stopFiles, stopSyncs := r.renew(renewPause, r.disks[n].FailFile), func() {}
+	stopFiles, stopSyncs, repaired := r.renew(renewPause, r.disks[n].FailFile), func() {}, func() {}
 	if severity.Chance(0.5) {
-		r.monitor.excused[n] = true
+		repaired = r.monitor.mayHalt(n)
 		stopSyncs = r.renew(severity.Between(time.Second, 5*time.Second), func() {
 			r.restartHalted(n)
 			r.disks[n].FailSync()
 		})
 	}
-	return func() {
-		stopFiles()
-		stopSyncs()
-		r.repairDisk(n)()
-	}
+	return liftAll(stopFiles, stopSyncs, r.repairDisk(n), repaired)
 }
 
 // keepDiskFull lets another program take the free space of a volume, and also the space that the node frees later.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -65,6 +66,7 @@ func (r *run) liftLimitsIfAsked() {
 	asked := r.movesWaitForCapacity() || r.resizeWaitsForCapacity()
 	if asked && !r.memory.lifted && len(r.memory.small) == 0 && r.nothingFits() {
 		r.world.Note("the data cannot fit, so the memory limit is lifted")
+		r.exemptions.Note(exempt.LiftedMemoryLimit)
 		r.liftMemoryLimits(true)
 	}
 }
@@ -95,7 +97,7 @@ const (
 
 // checkMovesFit stores one value in each partition, and adds a server that has memory for only one of them, as an
 // additional member or as a replacement. It must receive one partition and no more, the controller must report
-// that the others wait, and they must follow when the values are deleted.
+// that the others wait, and they must follow when the values are deleted. See [exempt.SmallServerDrill].
 func (r *run) checkMovesFit() {
 	value := make([]byte, r.plan.Limits.Memory/2/r.partitions())
 	if len(value) < minDrillValue || r.plan.Cluster.Auto { // one more server would change an automatic partition count

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -34,6 +35,7 @@ type replicaName struct {
 // they become durable, and entries as they are applied.
 type monitor struct {
 	firstClocks map[actors.NodeID]raft.Stamp // what each wall clock showed before its first jump
+	irregular   map[actors.NodeID]func()     // ends the exemption of each server whose clocks drift too much
 
 	limitedDisks bool // volumes can fill up
 
@@ -44,9 +46,10 @@ type monitor struct {
 	transfers   *check.Transfers
 	rounds      *check.Rounds // nil if there can be only one partition
 	report      func(check.Violation)
-	excused     map[actors.NodeID]bool // nodes that were given a reason to halt
-	onOldCopy   actors.NodeID          // a node that may also halt, as long as it runs on an older copy of its disk
-	hidden      actors.NodeID          // the node in [quarantine]
+	exemptions  *exempt.Tally
+	diskFaults  map[actors.NodeID]int // how many faults in force give each node a reason to halt
+	onOldCopy   actors.NodeID         // a node that may also halt, as long as it runs on an older copy of its disk
+	hidden      actors.NodeID         // the node in [quarantine]
 	leaders     map[check.Group]check.Node
 	diskReports map[actors.NodeID]diskReport
 	leaderLives map[check.Group]uint64            // the incarnation in which each of those leaders was last heard
@@ -99,7 +102,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		contract:       check.NewContract(w.Now, report),
 		transfers:      check.NewTransfers(w.Now, report, snapshots.FetchTimeout, snapshots.IdleTimeout, snapshots.BytesPerSecond),
 		report:         report,
-		excused:        map[actors.NodeID]bool{},
+		diskFaults:     map[actors.NodeID]int{},
 		releases:       map[actors.NodeID]uint64{},
 		refusedLevel:   map[actors.NodeID]bool{},
 		newest:         map[check.Group]peer.StateMachine{},
@@ -110,6 +113,7 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		leaders:        map[check.Group]check.Node{},
 		diskReports:    map[actors.NodeID]diskReport{},
 		firstClocks:    map[actors.NodeID]raft.Stamp{},
+		irregular:      map[actors.NodeID]func(){},
 		leaderLives:    map[check.Group]uint64{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
@@ -127,6 +131,10 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 	o.watchNewWaiters()
 	o.pollChecks()
 	return o
+}
+
+func (o *monitor) countExemptions(t *exempt.Tally) {
+	o.exemptions, o.consensus.Exemptions, o.contract.Exemptions, o.transfers.Exemptions = t, t, t, t
 }
 
 // electionTimeout is the election timeout of every server.
@@ -164,17 +172,41 @@ func (o *monitor) nodeChanged(e *sim.Event) {
 	}
 }
 
-// inexact exempts a server from the timing checks.
-func (o *monitor) inexact(n check.Node) {
+// inexact exempts a server from the timing checks until recovered is called.
+func (o *monitor) inexact(n check.Node) (recovered func()) {
 	o.protocol.NodeSlow(n)
 	o.transfers.NodeSlow(n)
+	return func() {
+		o.protocol.NodeRecovered(n)
+		o.transfers.NodeRecovered(n)
+	}
+}
+
+// mayHalt lets a server halt until repaired is called.
+func (o *monitor) mayHalt(n actors.NodeID) (repaired func()) {
+	o.diskFaults[n]++
+	return func() { o.diskFaults[n]-- }
+}
+
+// liftAll returns a function that calls the given functions in order. Only its first call has an effect.
+func liftAll(lifts ...func()) func() {
+	return func() {
+		pending := lifts
+		lifts = nil
+		for _, lift := range pending {
+			lift()
+		}
+	}
 }
 
 // stuck reports to the checks that a server's disk completes no operation until freed is called.
 func (o *monitor) stuck(n check.Node) (freed func()) {
 	o.protocol.DiskStuck(n)
 	o.transfers.NodeSlow(n)
-	return func() { o.protocol.DiskResumed(n) }
+	return func() {
+		o.protocol.DiskResumed(n)
+		o.transfers.NodeRecovered(n)
+	}
 }
 
 // Servers that exceed these bounds are exempt from the timing checks. On such a server, the arrival time of a message
@@ -184,18 +216,28 @@ const (
 	maxExactDrift = 40_000 // in parts per million; other servers may use the rest of the production bound
 )
 
-// noteCost reports to the checks how long a call of an actor takes on a server from now on.
-func (r *run) noteCost(n actors.NodeID, cost time.Duration) {
+// noteCost reports to the checks how long a call of an actor takes on a server, until ended is called.
+func (r *run) noteCost(n actors.NodeID, cost time.Duration) (ended func()) {
 	if cost > maxExactCost {
-		r.monitor.inexact(check.Node(n))
+		return r.monitor.inexact(check.Node(n))
 	}
+	return func() {}
 }
 
 // noteDrift reports to the checks at which rate the clocks of a server run from now on.
 func (r *run) noteDrift(n actors.NodeID, drift int) {
 	r.monitor.protocol.ClockDrifts(check.Node(n), drift)
-	if max(drift, -drift) > maxExactDrift {
-		r.monitor.inexact(check.Node(n))
+	r.monitor.setIrregular(n, max(drift, -drift) > maxExactDrift)
+}
+
+// setIrregular records whether the clocks of a server drift so much that it is exempt from the timing checks.
+func (o *monitor) setIrregular(n actors.NodeID, irregular bool) {
+	if recovered := o.irregular[n]; recovered != nil {
+		recovered()
+		delete(o.irregular, n)
+	}
+	if irregular {
+		o.irregular[n] = o.inexact(check.Node(n))
 	}
 }
 
@@ -222,9 +264,10 @@ func (o *monitor) restarted(n actors.NodeID) {
 func (o *monitor) halted(e *sim.Event) {
 	removed := errors.Is(e.Err, node.ErrRemoved) && o.directory != nil && o.directory.Map().WasRemoved(ring.NodeID(e.Node))
 	tooLate := errors.Is(e.Err, node.ErrNoWitnesses) && o.tooLate(e.Node)
+	hasFaultyDisk := o.diskFaults[e.Node] > 0 || e.Node == o.onOldCopy
 	if o.directory != nil && o.lacks(e.Node, o.directory.Map().Level) {
 		o.refusedLevel[e.Node] = true
-	} else if !removed && !tooLate && !o.excused[e.Node] && e.Node != o.onOldCopy {
+	} else if !removed && !tooLate && !o.exemptions.Excuses(exempt.HaltOnFaultyDisk, hasFaultyDisk) {
 		o.fail(check.Recovery, check.Node(e.Node), fmt.Sprintf("%v halted although its disk had no fault: %v", e.From, e.Err))
 	}
 }
@@ -372,7 +415,7 @@ func (o *monitor) asked(e *sim.Event, q message.Request) {
 func (o *monitor) isFollowerRead(g check.Group, q check.ReadID, leader check.Node) bool {
 	sentAt, atFollower := o.atFollower[q]
 	wasConfirmed := o.toldCommitAt[replicaID{g, actors.NodeID(q.Node)}] > sentAt
-	return atFollower && (leader != q.Node || wasConfirmed)
+	return atFollower && (leader != q.Node || o.exemptions.Excuses(exempt.ElectedDuringRead, wasConfirmed))
 }
 
 // answered reports a node's response to the checks, if it may answer a read or is a refusal.
@@ -391,8 +434,10 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	case r.Outcome == message.Done:
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
-	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks: // see checkFullDisks
-	case r.Outcome == message.Overloaded && string(r.Body) == message.Blocked: // the checks of locks bound these waits
+	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks:
+		o.exemptions.Note(exempt.ExplainedRefusal)
+	case r.Outcome == message.Overloaded && string(r.Body) == message.Blocked:
+		o.exemptions.Note(exempt.ExplainedRefusal)
 	case r.Outcome == message.Overloaded && string(r.Body) != message.Premature:
 		o.protocol.CommandRefused(g, n)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/archive"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/node"
@@ -94,7 +95,7 @@ func (r *run) judge() Report {
 	}
 	report.Violations = r.violations
 	report.Missing = r.missing(report)
-	report.Exemptions = r.excused.Names()
+	report.Exemptions = r.exemptions.Names()
 	report.Verdict = verdict(report)
 	return report
 }
@@ -106,7 +107,9 @@ func (r *run) judgement() check.HistoryResult {
 	}
 	if r.plan.Work.Expiring+r.plan.Work.Extended > 0 {
 		r.history.ClockError = r.clockError()
+		r.excuses(exempt.ClockErrors, r.history.ClockError == 0)
 	}
+	r.excuses(exempt.MovingKeys, r.history.KeysMove && len(r.threads) > 0)
 	return r.history.Check(judgeLimit)
 }
 
@@ -237,12 +240,10 @@ func (r *run) neverHappened(k plan.FaultKind) bool {
 		return false
 	case r.strikes[k]+r.idle[k] == 0:
 		return true
-	case ordered < frequent || mayLackTarget:
-		return false
 	case r.strikes[k] == 0:
-		return true
+		return !r.excuses(exempt.FaultWithoutTarget, ordered < frequent || mayLackTarget)
 	}
-	return r.strikes[k] >= frequent && !r.fleet.hadOneServer && r.hadNoEffect(k)
+	return r.hadNoEffect(k) && !r.excuses(exempt.FaultWithoutTarget, r.strikes[k] < frequent || r.fleet.hadOneServer || mayLackTarget)
 }
 
 // hadNoEffect reports whether a kind of network fault affected no packet.

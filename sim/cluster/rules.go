@@ -78,7 +78,7 @@ func (r *run) findBrokenRule() error {
 	keys := r.storedKeys()
 	for rule := range m.Rules.All() {
 		_, inForce := layout.Rules.Find(rule.Prefix)
-		if !inForce && !r.rulesCertainlyFit(m, keys) {
+		if !inForce && !r.rulesCertainlyFit(m, keys) { // see [exempt.RuleWaitsForRoom]
 			continue
 		}
 		var partitions []int

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
@@ -457,6 +458,7 @@ func (t *thread) done(e *operation, c *router.Call) {
 			t.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp, e.ops[0].DB}
 			e.process.Watched(c.Stamp)
 		}
+		t.countExemptions(c)
 		e.recordAnswer(t.world.Now(), c.Results)
 		t.remember(c)
 		t.hasTypes = t.hasTypes || c.Ops[0].Kind == store.Do || c.Ops[0].IsScript()
@@ -475,7 +477,7 @@ func (t *thread) done(e *operation, c *router.Call) {
 		cannotSpanYet := e.confined && t.spansAtFirst(e) && failedWith(c, router.Invalid)
 		atLoadLimit := t.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)                                 // a full client refuses calls at once
 		lacksGroup := e.assumes != 0 && c.Partition >= t.plan.Cluster.Partitions && failedWith(c, router.Invalid) // the client's map is older than the thread's layout
-		if diskFull || cannotSpanYet || lacksGroup || atLoadLimit {
+		if t.monitor.exemptions.Excuses(exempt.FinalRefusal, diskFull || cannotSpanYet || lacksGroup || atLoadLimit) {
 			e.contract.Refused()
 		} else {
 			e.contract.Failed()
@@ -483,6 +485,16 @@ func (t *thread) done(e *operation, c *router.Call) {
 		e.recordFailure()
 	}
 	t.recordInvocations()
+}
+
+// countExemptions counts the results that [check.History] may accept only because of the plan. Its search cannot count them,
+// because it also tries orders that it rejects.
+func (t *thread) countExemptions(c *router.Call) {
+	for i, result := range c.Results[:min(len(c.Results), len(c.Ops))] {
+		isFailedWatch := c.Ops[i].Kind == store.Require && c.Ops[i].Version == 0 && result.Code == store.Mismatch
+		t.monitor.exemptions.Excuses(exempt.UnsureWatch, isFailedWatch && (!t.history.ExactWatches || c.Ops[i].DB != 0))
+		t.monitor.exemptions.Excuses(exempt.RefusedWrite, result.Code == store.OutOfMemory || result.Code == store.DiskFull)
+	}
 }
 
 func outcomeUnknown(c *router.Call) bool { return failedWith(c, router.Unknown) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
@@ -59,7 +60,7 @@ func (r *run) takeBackup(client actors.Ref) {
 			r.failf(check.BackupsConsistent, "the backup that began at %v failed: %v", r.backups.began, err)
 		case err != nil:
 			r.failf(check.BackupsFinish, "the backup that began at %v failed: %v", r.backups.began, err)
-		case r.monitor.contract.Sequential != nil: // the model still follows the logs
+		case !r.excuses(exempt.LateBackup, r.monitor.contract.Sequential == nil):
 			checked.Taken(cut.Stamp)
 		}
 	}

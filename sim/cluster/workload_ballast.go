@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -69,9 +70,9 @@ func (r *run) refusedDespiteCapacity(c *router.Call) bool {
 	}
 	switch outcomeOf(c.Results) {
 	case store.OutOfMemory:
-		return !slices.ContainsFunc(r.servers, r.mayLackMemory)
+		return !r.excuses(exempt.MemoryAtLimit, slices.ContainsFunc(r.servers, r.mayLackMemory))
 	case store.DiskFull:
-		return !slices.ContainsFunc(r.servers, r.mayBeFull)
+		return !r.excuses(exempt.FullVolume, slices.ContainsFunc(r.servers, r.mayBeFull))
 	}
 	return false
 }

@@ -41,7 +41,7 @@ func (r *run) writeBurst(chance *sim.Stream) {
 // channels, including other notification channels. It must run before the other drills with watchers, because their
 // nodes keep requesting notifications afterwards.
 func (d *drill) outlastedBurst() {
-	if d.run.plan.Limits.Feed == 0 || 4*d.run.plan.Limits.Feed > largestBurst || len(d.followers()) < 2 {
+	if d.lacks(d.run.plan.Limits.Feed == 0 || 4*d.run.plan.Limits.Feed > largestBurst || len(d.followers()) < 2) {
 		return
 	}
 	late := d.followers()[0]

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -42,6 +43,8 @@ func (r *run) startCallers() {
 	w := &r.plan.Work
 	hasFeatures := r.allPartitionsHave(store.Level)
 	mayRefuseData := r.plan.Limits.Memory+r.plan.Volume() > 0
+	r.excuses(exempt.NewCluster, !hasFeatures)
+	r.excuses(exempt.CallersWithoutRoom, mayRefuseData && w.Blocking+w.Publishing > 0)
 	for _, client := range r.clients {
 		for p := range r.partitions() {
 			// The write is a deletion, which even a full node accepts.
@@ -115,7 +118,7 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []store.
 func (c *caller) isService(call *router.Call) bool {
 	isFull := func(a plan.Absence) bool { return a.Kind == plan.FullDisk }
 	switch {
-	case refusedForSpace(call) && slices.ContainsFunc(c.run.currentAbsences(), isFull):
+	case refusedForSpace(call) && c.run.excuses(exempt.RefusalBesideFullDisk, slices.ContainsFunc(c.run.currentAbsences(), isFull)):
 		return true
 	case call.Err != nil:
 		return false
@@ -198,9 +201,10 @@ type listener struct {
 // message arrives.
 func (c *caller) listen() {
 	l := &listener{caller: c, channel: fmt.Sprint(callerPrefix, clientOf(c.client.Node)), servers: c.run.reachableServers()}
-	// The front end sends clients away from a flapping server, and a listener has no front end.
 	for _, a := range c.run.currentAbsences() {
-		l.servers = slices.DeleteFunc(l.servers, func(n actors.NodeID) bool { return a.Kind == plan.Flapping && a.Node == int(n) })
+		l.servers = slices.DeleteFunc(l.servers, func(n actors.NodeID) bool {
+			return c.run.excuses(exempt.FlappingSubscriber, a.Kind == plan.Flapping && a.Node == int(n))
+		})
 	}
 	l.next = c.chance.IntN(len(l.servers))
 	l.subscribe()

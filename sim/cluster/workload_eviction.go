@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -114,12 +115,12 @@ func (r *run) checkEviction() {
 	defer everywhere(store.Op{Kind: store.Clear})
 	defer everywhere(store.SetEvictionOp(eviction.Setting{}, eviction.AllParts))
 	limit := r.plan.Limits.Memory
-	if limit == 0 || r.plan.Volume() > 0 {
+	if limit == 0 || r.excuses(exempt.TwoLimits, r.plan.Volume() > 0) {
 		return
 	}
 	r.checkWritesUnderLastSetting()
 	setting := eviction.Setting{Policy: eviction.AllKeysLRU, Prefixes: []string{evictedPrefix}}
-	if !r.leavesMemoryFree(setting) {
+	if r.excuses(exempt.UnevictableData, !r.leavesMemoryFree(setting)) {
 		everywhere(store.Op{Kind: store.Clear})
 	}
 	everywhere(store.SetEvictionOp(setting, eviction.AllParts))
@@ -188,8 +189,8 @@ func (r *run) checkEvictionInEveryDatabase() {
 	}
 	prefersOldKeys := setting.Policy == eviction.AllKeysLRU || setting.Policy == eviction.VolatileLRU
 	isOld := func(k storedKey) bool { return int(k.db) == first && bytes.HasPrefix(k.key, []byte(evictedPrefix)) }
-	agesAreKnown := r.clockError() < oldAge/2
-	if prefersOldKeys && agesAreKnown && !r.memory.lifted && !r.over() && slices.ContainsFunc(r.storedKeys(), isOld) {
+	keepsOldKeys := prefersOldKeys && !r.over() && slices.ContainsFunc(r.storedKeys(), isOld)
+	if keepsOldKeys && !r.excuses(exempt.LiftedMemoryLimit, r.memory.lifted) && !r.excuses(exempt.ClockErrors, r.clockError() >= oldAge/2) {
 		r.failf(check.EvictionMakesRoom, "under %v, database %d has kept old keys while all other databases overfilled the memory", setting.Policy, first)
 	}
 }
@@ -197,7 +198,7 @@ func (r *run) checkEvictionInEveryDatabase() {
 // checkWritesThatNeverFit writes more than the memory limit at once, in several ways. Each write must be refused, and must leave
 // the keys as they are.
 func (r *run) checkWritesThatNeverFit() {
-	if r.memory.lifted { // the servers no longer have a limit
+	if r.excuses(exempt.LiftedMemoryLimit, r.memory.lifted) {
 		return
 	}
 	r.world.RunUntil(r.over, time.Second) // earlier writes may still cause evictions
@@ -227,14 +228,14 @@ func (r *run) checkWritesThatNeverFit() {
 func (r *run) expectNeverFits(ops []store.Op) {
 	evicted, layout, call := r.monitor.contract.Evictions(), r.layout(), &router.Call{Ops: ops}
 	results := r.call(call)
-	if r.over() || len(results) == 0 {
+	if r.over() || r.excuses(exempt.FailedPreparation, len(results) == 0) {
 		return
 	}
 	r.world.RunUntil(r.over, 200*time.Millisecond)
 	evicted = r.monitor.contract.Evictions() - evicted
 	switch isRefused := outcomeOf(results) == store.OutOfMemory; {
 	case isRefused && evicted == 0:
-	case isRefused && r.layout().Number != layout.Number:
+	case isRefused && r.excuses(exempt.EvictionAfterMove, r.layout().Number != layout.Number):
 		r.world.RunUntil(r.over, time.Second)
 		r.expectNeverFits(ops)
 	default:
@@ -247,7 +248,7 @@ func (r *run) expectNeverFits(ops []store.Op) {
 func (r *run) checkWritesUnderLastSetting() {
 	const writes = 16
 	setting := r.monitor.contract.Eviction()
-	if setting.Policy == eviction.None || !r.leavesMemoryFree(setting) {
+	if setting.Policy == eviction.None || r.excuses(exempt.UnevictableData, !r.leavesMemoryFree(setting)) {
 		return
 	}
 	db := uint8(firstEvictedDB)
@@ -301,6 +302,7 @@ func (r *run) expectWrites(calls ...*router.Call) (repeats int) {
 				unanswered--
 				return
 			}
+			r.exemptions.Note(exempt.ForgottenSession)
 			repeats++
 			calls[i] = &router.Call{Ops: c.Ops, Timeout: healLimit, Done: func(*router.Call) { unanswered-- }}
 			r.world.Send(r.clients[0], router.Submit{Calls: calls[i : i+1]})

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -217,8 +218,9 @@ func (t *thread) drawOnFamily() *operation {
 
 // drawSpanning generates a command or a transaction on keys that mostly have the type of their family.
 func (t *thread) drawSpanning(e *operation) {
-	// Stream readers rely on a stream that only grows, and no job may vanish. So plans with those do not flush.
-	if w := &t.plan.Work; w.Databases > 0 && w.Streams+w.Jobs == 0 && t.outcomes.lostSwaps < maxLostSwaps && t.chance.Chance(flushAllShare) {
+	w := &t.plan.Work
+	mayFlush := w.Databases > 0 && !t.monitor.exemptions.Excuses(exempt.NoFlushes, w.Streams+w.Jobs > 0)
+	if mayFlush && t.outcomes.lostSwaps < maxLostSwaps && t.chance.Chance(flushAllShare) {
 		e.ops = []store.Op{{Kind: store.Clear, Key: e.name}}
 		return
 	}

@@ -61,7 +61,7 @@ const manyFields, veryManyFields = 200, 2200
 
 // checkFieldDrills runs the drills for field expiry, if all clocks have been exact.
 func (r *run) checkFieldDrills() {
-	if r.plan.Work.Extended > 0 && r.runsDrills() && r.clockError() == time.Millisecond {
+	if r.plan.Work.Extended > 0 && r.runsClockDrills() {
 		r.play(fieldDrills)
 	}
 }
@@ -111,7 +111,7 @@ func (d *drill) watchExpiredFields() {
 	results := d.do(store.Op{Kind: store.Begin, Key: d.key("a")}, store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte("undone")}, require)
 	d.expect(results[2].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields expired: %v", results)
 	results = d.do(d.op("HLEN $a"))
-	d.expect(numbers(results...) == "1", check.Linearizability, "a failed transaction has replaced a hash: %v", results)
+	d.require(numbers(results...) == "1", check.Linearizability, "a failed transaction has replaced a hash: %v", results)
 }
 
 func (d *drill) expireFieldsIdly() {

@@ -69,7 +69,7 @@ func (r *run) fillPartitions() {
 }
 
 // deleteFillForMoves acts as the operator, and deletes that data if the controller asks for disk space and a server's share
-// really comes close to its volume.
+// really comes close to its volume ([exempt.OperatorDeletesData]).
 func (r *run) deleteFillForMoves() {
 	asks := func(w wire.Wait) bool { return strings.HasPrefix(w.Reason, "waiting for disk space") }
 	if r.plan.Cluster.Fill == 0 || !slices.ContainsFunc(r.monitor.waits, asks) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
@@ -156,7 +157,7 @@ func (r *run) confirmJobs(chance *sim.Stream, d jobDelivery) {
 		r.jobs.delivered[job] = true
 	}
 	done := func(c *router.Call) {
-		if !hasSucceeded(c) || !d.isInTime(r.world.Now()) {
+		if !hasSucceeded(c) || r.excuses(exempt.LateConfirmation, !d.isInTime(r.world.Now())) {
 			return
 		}
 		for _, job := range d.jobs {
@@ -191,6 +192,7 @@ func (r *run) awaitReturns() {
 		isNew := is && e.At < latest && int(m.Entry.Index) > r.monitor.consensus.Committed(check.Group(m.Group))
 		// The entry is not decoded, because it may be a piece of a step.
 		if isNew && bytes.Contains(m.Entry.Data, []byte("POP")) && bytes.Contains(m.Entry.Data, []byte(jobPrefix)) {
+			r.exemptions.Note(exempt.LatePop)
 			lastPop = e.At
 		}
 	})

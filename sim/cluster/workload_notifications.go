@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/notify"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -60,7 +61,7 @@ func (r *run) writeWatchedKeys(chance *sim.Stream) {
 		call.Ops = append(call.Ops, r.newMessage("PUBLISH", channels[0]))
 	case choice == 3:
 		call.Ops = []store.Op{publishScript.Op([][]byte{first.Key, []byte("APPEND"), first.Key, first.Value}, 1, false)}
-	case choice == 4 && !r.clocksJump():
+	case choice == 4 && !r.excuses(exempt.NoWatchedExpiry, r.clocksJump()):
 		call.Ops = []store.Op{r.expiringWatchedKey("", 1+chance.IntN(longestWatchedTTL))}
 	default:
 		call.Ops = []store.Op{first}

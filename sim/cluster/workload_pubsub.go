@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/pubsub"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // The workloads of pub/sub and client tracking run beside the threads. Their connections use a server's pubsub actor as
@@ -26,8 +28,9 @@ type pushes struct {
 	connections []*connection // the open connections
 	opened      int
 	published   int
-	notifying   bool // keyspace notifications are on
-	expiring    int  // how many watched or rising keys were written with a TTL
+	notifying   bool          // keyspace notifications are on
+	expiring    int           // how many watched or rising keys were written with a TTL
+	lastExit    time.Duration // when a process last ended, which a drill may also have caused
 	announcers
 }
 
@@ -123,12 +126,29 @@ func (c *connection) Message(m pubsub.Message) {
 // Lost ends all guarantees for the connection, so it checks that the loss has a valid reason.
 func (c *connection) Lost(err error) {
 	p := &c.run.plan
-	isCalm := len(p.Strikes)+len(p.Absent)+len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth == 0 && p.Network.Loss == 0
-	if isCalm && !c.run.hasResizedByItself() && !c.isDenied(err) {
-		c.run.failf(check.SubscribersStay, "%s was closed in a run without faults: %v", c.name, err)
+	mayLag := len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth > 0 || p.Network.Loss > 0
+	switch r := c.run; {
+	case c.isDenied(err):
+	case r.excuses(exempt.SubscriberAfterFault, r.wasDisturbed(healLimit)):
+	case r.excuses(exempt.LaggingSubscriber, mayLag):
+	case r.excuses(exempt.AutomaticGrowth, r.hasResizedByItself()):
+	default:
+		r.failf(check.SubscribersStay, "%s was closed without a recent fault: %v", c.name, err)
 	}
 	c.lost = true
 	c.end()
+}
+
+// wasDisturbed reports whether a fault has been in force within a time. A change of the cluster may cause moves at any later time,
+// and a throttled cluster may take any time to catch up, so the faults of such plans count until the cluster is idle.
+func (r *run) wasDisturbed(within time.Duration) bool {
+	since := r.world.Now() - within
+	if r.isThrottled() {
+		since = 0
+	}
+	strikeLasted := func(s *plan.Strike) bool { return s.At+s.For >= since || s.Kind.Family() == plan.Growth }
+	absenceLasted := func(a plan.Absence) bool { return a.From > 0 && (a.To == 0 || a.To >= since) }
+	return r.pushes.lastExit > max(since, 0) || slices.ContainsFunc(r.struck, strikeLasted) || slices.ContainsFunc(r.plan.Absent, absenceLasted)
 }
 
 // startPushes starts the workloads that the plan has.
@@ -137,7 +157,10 @@ func (r *run) startPushes() {
 	if w.Publishing+w.Tracking+w.Notifications == 0 {
 		return
 	}
-	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) { r.endConnections(e.Node) })
+	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) {
+		r.pushes.lastExit = e.At
+		r.endConnections(e.Node)
+	})
 	if w.Publishing+w.Notifications > 0 {
 		r.watchMessages()
 	}
@@ -360,7 +383,9 @@ func (r *run) checkPushes() {
 // no subscriber.
 func (r *run) checkPushDrills() {
 	const enoughBytes = 1000 // for the few messages and keys of a drill
-	if l := r.plan.Limits; !r.runsDrills() || min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes {
+	l, w := r.plan.Limits, r.plan.Work
+	isTiny := min(cmp.Or(l.Feed, enoughBytes), cmp.Or(l.Tracked, enoughBytes)) < enoughBytes
+	if w.Publishing+w.Tracking+w.Notifications == 0 || !r.runsDrills() || r.excuses(exempt.DrillExceedsLimits, isTiny) {
 		return
 	}
 	var steps []step
@@ -423,7 +448,7 @@ func (d *drill) countedReceivers() {
 }
 
 func (d *drill) subscribedFailover() {
-	if len(d.followers()) < 2 {
+	if d.lacks(len(d.followers()) < 2) {
 		return
 	}
 	all := d.subscribeEverywhere()

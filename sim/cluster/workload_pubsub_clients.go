@@ -100,7 +100,7 @@ func (d *drill) forbidChannel(client actors.NodeID, channel string) {
 // displaceCursorOf overfills a small feed and changes its leader while a client is frozen.
 func (d *drill) displaceCursorOf(client actors.NodeID) {
 	limit := d.run.plan.Limits.Feed
-	if limit == 0 || limit > largestBurst || len(d.followers()) < 2 {
+	if d.lacks(limit == 0 || limit > largestBurst || len(d.followers()) < 2) {
 		return
 	}
 	d.run.world.Pause(client)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
@@ -210,10 +211,11 @@ func (c *connection) readAnnounced(payload string) {
 	}
 	get := store.Op{Kind: store.Get, DB: counterDB, Key: []byte(want.key)}
 	read := &router.Call{Ops: []store.Op{get}, Session: c.replicaSession(), Timeout: usualTimeout, Done: func(read *router.Call) {
-		if read.Err != nil || want.flushes != c.run.pushes.messages.Flushes() {
+		if read.Err != nil {
 			return
 		}
-		if got, _ := redis.ParseInt(read.Results[0].Value); got < want.number {
+		got, _ := redis.ParseInt(read.Results[0].Value)
+		if got < want.number && !c.run.excuses(exempt.FlushedCounter, want.flushes != c.run.pushes.messages.Flushes()) {
 			c.run.failf(check.AnnouncedWritesVisible, "%s read %d from %s after %q, which was published after it became %d",
 				c.name, got, want.key, payload, want.number)
 		}

@@ -122,7 +122,7 @@ func (r *run) checkStreamReaders() {
 	}
 	l := &line{run: r, key: "readers"}
 	defer l.dismiss()
-	if r.ask(0, doOp("XGROUP", "CREATE", l.key, "g", "$", "MKSTREAM")).Code != store.OK {
+	if !r.prepares(doOp("XGROUP", "CREATE", l.key, "g", "$", "MKSTREAM")) {
 		return
 	}
 	var waiting []*router.Call
@@ -137,7 +137,7 @@ func (r *run) checkStreamReaders() {
 		r.waitFor(func() bool { return settled }, healLimit)
 	}
 	wakeAll := func(op store.Op) {
-		if r.ask(0, op).Code == store.OK && !r.waitFor(func() bool { return len(waiting) == 0 }, healLimit) && !r.over() {
+		if r.prepares(op) && !r.waitFor(func() bool { return len(waiting) == 0 }, healLimit) && !r.over() {
 			r.failf(check.WaitersServed, "%d of the readers of a stream stayed blocked for %v after %v", len(waiting), healLimit, op)
 		}
 	}
@@ -145,7 +145,7 @@ func (r *run) checkStreamReaders() {
 		block("XREAD", "BLOCK", "0", "STREAMS", l.key, "$")
 	}
 	wakeAll(doOp("XADD", l.key, "1-0", "f", "v"))
-	if r.ask(0, doOp("XGROUP", "SETID", l.key, "g", "$")).Code == store.OK {
+	if r.prepares(doOp("XGROUP", "SETID", l.key, "g", "$")) {
 		block("XREADGROUP", "GROUP", "g", "c", "BLOCK", "0", "STREAMS", l.key, ">")
 		wakeAll(store.Op{Kind: store.Delete, Key: []byte(l.key)})
 	}

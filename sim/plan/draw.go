@@ -7,16 +7,27 @@ import (
 	"strings"
 	"time"
 
+	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim"
 )
 
 // Draw generates a plan from a scenario and a seed. Each choice uses its own random stream, so changing one rule does
 // not change what the other rules draw.
-func Draw(s Scenario, seed sim.Seed) Plan {
+func Draw(s Scenario, seed sim.Seed) Plan { return draw(s, seed, nil) }
+
+// Exemptions returns the names of the exemptions that make the plan of a seed easier than its scenario. docs/checks.md lists them.
+func Exemptions(s Scenario, seed sim.Seed) []string {
+	var t exempt.Tally
+	draw(s, seed, &t)
+	return t.Names()
+}
+
+func draw(s Scenario, seed sim.Seed, exemptions *exempt.Tally) Plan {
 	if s.Join != (Range{}) {
+		exemptions.Note(exempt.CombinedScenario)
 		s = s.join(seed)
 	}
-	d := drawing{seed: seed, plan: Plan{
+	d := drawing{seed: seed, exemptions: exemptions, plan: Plan{
 		Format: Format, Scenario: s.Name, Seed: seed, Duration: s.Duration, Network: s.Network,
 		Disk: Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn},
 	}}
@@ -70,7 +81,8 @@ type drawing struct {
 	plan  Plan
 	drift int // the maximum clock drift, in parts per million
 	// counts are the partition counts that the cluster may have during the run.
-	counts Range
+	counts     Range
+	exemptions *exempt.Tally // may be nil
 }
 
 // size draws a number from a range.
@@ -246,8 +258,9 @@ const leastDistantFlight = 1000
 // let its partitions commit only a few entries per second.
 func (d *drawing) widenWindowForDistance() {
 	l := &d.plan.Limits
-	if l.Flight > 0 && slices.ContainsFunc(d.plan.Absent, func(a Absence) bool { return a.Kind == Distant }) {
-		l.Flight = max(l.Flight, leastDistantFlight)
+	isDistant := slices.ContainsFunc(d.plan.Absent, func(a Absence) bool { return a.Kind == Distant })
+	if d.exemptions.Excuses(exempt.WindowForDistance, isDistant && l.Flight > 0 && l.Flight < leastDistantFlight) {
+		l.Flight = leastDistantFlight
 	}
 }
 
@@ -257,6 +270,7 @@ func (d *drawing) distance(far time.Duration) time.Duration {
 	const messages, bytes = 8, leastDistantFlight
 	l := d.plan.Limits
 	if (l.Inflight > 0 && l.Batch > 0 && l.Inflight*max(l.Batch, bytes/messages) < bytes) || (l.Flight > 0 && l.Flight < bytes) {
+		d.exemptions.Note(exempt.WindowForDistance)
 		return far / messages
 	}
 	return far
@@ -278,7 +292,7 @@ func (d *drawing) isUnrecoverable(k FaultKind) bool {
 		return false
 	}
 	changes := func(s Strike) bool { return s.Kind == ChangeMembers }
-	return d.plan.Cluster.Replication < 3 || slices.ContainsFunc(d.plan.Strikes, changes)
+	return d.exemptions.Excuses(exempt.LastCopy, d.plan.Cluster.Replication < 3 || slices.ContainsFunc(d.plan.Strikes, changes))
 }
 
 // drawRarity draws the factor by which a fault is rarer than the scenario says. A swarm makes some faults rarer. Faults
@@ -287,7 +301,7 @@ func (d *drawing) drawRarity(s Scenario, fault int) time.Duration {
 	times := time.Duration(1)
 	if s.Swarm {
 		times <<= d.seed.Stream("swarm rate", uint64(fault)).IntN(3)
-		if d.plan.Cluster.Nodes == 2 {
+		if d.exemptions.Excuses(exempt.TwoServers, d.plan.Cluster.Nodes == 2) {
 			times *= 3
 		}
 	}
