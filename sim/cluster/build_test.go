@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -133,6 +134,40 @@ func TestLateHeartbeats(t *testing.T) {
 			t.Errorf("seed %d: %v; %d heartbeats from the second to the fourth second after the death of the leader, "+
 				"and %d old ones arrived", seed, report, led, copies)
 		}
+	}
+}
+
+// Some Raft messages and pieces of snapshots arrive several terms late, although the plan asks for no long delays.
+func TestMessagesArriveSeveralTermsLate(t *testing.T) {
+	skipIfShort(t)
+	var lateMessages, latePieces int
+	for seed := range sim.Seed(3) {
+		s := leaderCrashes
+		s.Duration = 30 * time.Second
+		p := plan.Draw(s, seed)
+		p.Network.Duplicate, p.Network.Late, p.Network.Lanes = 0.5, time.Millisecond, 0
+		p.Limits.Snapshot, p.Limits.Trailing, p.Limits.Piece = 1000, 1, 100
+		r, sentIn := newRun(p), map[uint64]raft.Term{}
+		report := r.execute([]func(*sim.Event){func(e *sim.Event) {
+			term := r.monitor.consensus.NewestTerm(groupAt(0))
+			_, isRaft := e.Message.(raft.Message)
+			_, isPiece := e.Message.(snapshot.Piece)
+			switch {
+			case e.Kind == sim.Sent:
+				sentIn[e.Packet] = term
+			case e.Kind != sim.Delivered || term < sentIn[e.Packet]+2:
+			case isRaft:
+				lateMessages++
+			case isPiece:
+				latePieces++
+			}
+		}})
+		if report.Verdict != check.Pass {
+			t.Errorf("seed %d: %v", seed, report)
+		}
+	}
+	if lateMessages == 0 || latePieces == 0 {
+		t.Errorf("%d Raft messages and %d pieces arrived two terms late", lateMessages, latePieces)
 	}
 }
 

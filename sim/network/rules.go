@@ -34,11 +34,13 @@ func (r Loss) Judge(_ Packet, s Stream) Decision {
 
 // Duplicate delivers a packet twice with the given probability. The second copy is later by an exponentially
 // distributed time with the mean Late, which may be long enough for the cluster's state to have changed. Unless Until
-// is zero, no duplicate is created that would still be in transit at that time.
+// is zero, no duplicate is created that would still be in transit at that time. The share Ancient of the duplicates instead
+// arrives at any time before Until, and so often several elections later.
 type Duplicate struct {
-	Chance float64
-	Late   time.Duration
-	Until  time.Duration
+	Chance  float64
+	Late    time.Duration
+	Until   time.Duration
+	Ancient float64
 }
 
 // Judge implements [Rule].
@@ -47,6 +49,9 @@ func (r Duplicate) Judge(p Packet, s Stream) Decision {
 		return Decision{}
 	}
 	again := 1 + s.Exp(r.Late)
+	if r.Ancient > 0 && p.At < r.Until && s.Chance(r.Ancient) {
+		again = s.Between(1, r.Until-p.At)
+	}
 	if r.Until > 0 && p.At+again > r.Until {
 		return Decision{}
 	}
