@@ -294,8 +294,8 @@ var (
 	})
 	StoppedNode = frontEnd(Row{
 		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
-		Reason: "A node that has left the cluster or lost its disk need not serve. The other final checks leave a node that does not " +
-			"answer to `every-port-serves`.",
+		Reason: "A node that has left the cluster or lost its disk need not serve, or finish a backup. The other final checks leave " +
+			"a node that does not answer to `every-port-serves`.",
 	})
 	TooFar = frontEnd(Row{
 		Name: "too-far", Checks: "every-port-serves",

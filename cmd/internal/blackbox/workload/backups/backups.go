@@ -94,18 +94,30 @@ func (b *bank) takeOrAbandonBackup(copier *driver.Waiter) {
 // takeLastBackups requires a backup from the healed cluster, and one from each running node that has refused a backup
 // because it was busy.
 func (b *bank) takeLastBackups(c *driver.Client) {
-	if !c.Eventually(func() bool { return b.takeBackup(c, false) }) {
-		c.Failf(BackupsSucceed, "the healed cluster delivers no backup")
+	for !c.Eventually(func() bool { return b.takeBackup(c, false) }) {
+		if !c.Excuses(exempt.StoppedNode, hasLeft(c, c.ConnectedTo)) {
+			c.Failf(BackupsSucceed, "the healed cluster delivers no backup")
+			break
+		}
+		c.ConnectedTo = ""
 	}
 	for _, node := range c.Nodes() {
 		if !slices.Contains(b.busyNodes, node.Address) {
 			continue
 		}
 		copier := c.NewClient(driver.Options{Steady: true, Protocol: 2, Address: func() string { return node.Address }})
-		if !c.Eventually(func() bool { return b.takeBackup(copier, false) || c.Excuses(exempt.StoppedNode, copier.Failures > 0) }) {
+		isSettled := func() bool {
+			return b.takeBackup(copier, false) || c.Excuses(exempt.StoppedNode, copier.Failures > 0 || hasLeft(c, node.Address))
+		}
+		if !c.Eventually(isSettled) {
 			c.Failf(BackupsSucceed, "%s delivers no backup, although the cluster is healed", node.Address)
 		}
 	}
+}
+
+// hasLeft reports whether an address belongs to a former node. A slow move can remove a node long after the faults have ended.
+func hasLeft(c *driver.Client, address string) bool {
+	return address != "" && !slices.ContainsFunc(c.Nodes(), func(n driver.Node) bool { return n.Address == address })
 }
 
 // hurry runs one operation in the background, and a few more while a condition holds. It does nothing if the teller is
