@@ -314,14 +314,14 @@ var (
 	})
 	UnformedCluster = frontEnd(Row{
 		Name: "unformed-cluster", Checks: availability,
-		Reason: "The guarantee begins when a new cluster is ready. Its first six seconds are not checked, and neither is a run in " +
-			"which a fault interrupts its growth from one node.",
+		Reason: "The guarantee begins when a new cluster is ready. Its first six seconds are not checked, and if faults interrupt " +
+			"its growth from one node, it gets three more seconds after their end.",
 		Manual: "guarantees.md#availability",
 	})
 	OneWayStatic = frontEnd(Row{
 		Name: "one-way-fault-in-static-cluster", Checks: availability,
-		Reason: "The nodes of a static cluster do not report whom they hear, so its availability is not checked if a link fails in " +
-			"one direction.",
+		Reason: "The nodes of a static cluster do not report whom they hear, so its availability is not checked while a link fails " +
+			"in one direction.",
 	})
 	StaticMaster = frontEnd(Row{
 		Name: "static-master", Checks: "master-kept",

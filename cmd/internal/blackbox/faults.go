@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -18,22 +19,19 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 	// The directory group has three replicas, or five in a cluster of at least five nodes.
 	const replicasForTwo = 5
 	faults := driver.Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2}
-	isEarly := func(s plan.Strike) bool {
-		isInstantRestart := s.Kind == plan.Crash && s.For == 0
-		return s.At < formationTime && !isInstantRestart
+	excuse := func(row *exempt.Row, from, to time.Duration) {
+		faults.List = append(faults.List, driver.Fault{Period: driver.Period{From: from, To: to}, Effect: driver.Unbounded, Exemption: row})
 	}
-	isUnformed := p.Elastic.Start == plan.FromInit && slices.ContainsFunc(p.Strikes, isEarly)
-	wholeRun := driver.Fault{Period: driver.Period{From: 0, To: driver.Endless}, Effect: driver.Unbounded}
-	switch {
-	case !isHealthy(p):
-		wholeRun.Exemption = exempt.UnhealthyPlan
-	case isUnformed:
-		wholeRun.Exemption = exempt.UnformedCluster
-	case !p.Elastic.Enabled() && hasOneWayFault(p):
-		wholeRun.Exemption = exempt.OneWayStatic
+	if !isHealthy(p) {
+		excuse(exempt.UnhealthyPlan, 0, driver.Endless)
 	}
-	if wholeRun.Exemption != nil {
-		faults.List = append(faults.List, wholeRun)
+	if at := formedAt(p.Strikes); p.Elastic.Start == plan.FromInit && at > formationTime {
+		excuse(exempt.UnformedCluster, 0, at)
+	}
+	if !p.Elastic.Enabled() {
+		for _, period := range oneWayFaults(p) {
+			excuse(exempt.OneWayStatic, period.From, period.To)
+		}
 	}
 	for _, s := range p.Strikes {
 		faults.List = append(faults.List, effectsOf(s, address)...)
@@ -67,6 +65,7 @@ func isHealthy(p plan.Plan) bool {
 	const maxLoss, maxDelay, maxOpen = 0.01, 50 * time.Millisecond, 500 * time.Millisecond
 	limits := p.Limits // these limits make work more frequent, but do not hold it up
 	limits.Snapshot, limits.Trailing, limits.Generation, limits.Segment, limits.Scale, limits.Headroom = 0, 0, 0, 0, 0, 0
+	limits.Effort, limits.Turn, limits.Message, limits.Tracked, limits.Moves = 0, 0, 0, 0, 0
 	limits.Memory = 0 // the applications know when the memory is full
 	if p.Cluster.Fill > 0 && p.Limits.Memory > 0 {
 		limits.Volume = 0 // only another program fills it
@@ -77,13 +76,33 @@ func isHealthy(p plan.Plan) bool {
 	return healthyLinks && healthyNodes && limits == plan.Limits{}
 }
 
-// hasOneWayFault reports whether some link fails in only one direction. In a static cluster the sender cannot notice
+// formedAt returns when a cluster that begins with one node has replicated its partitions, if strikes interrupt that.
+func formedAt(strikes []plan.Strike) time.Duration {
+	at := formationTime
+	for _, s := range slices.SortedFunc(slices.Values(strikes), func(a, b plan.Strike) int { return cmp.Compare(a.At, b.At) }) {
+		isInstantRestart := s.Kind == plan.Crash && s.For == 0
+		if s.At < at && !isInstantRestart {
+			at = max(at, s.At+s.For+formationTime)
+		}
+	}
+	return at
+}
+
+// oneWayFaults returns the periods in which some link fails in only one direction. In a static cluster the sender cannot notice
 // that, because its heartbeats have the format of the first release. Only simulations combine Sentinels with a static
 // cluster.
-func hasOneWayFault(p plan.Plan) bool {
-	isOneWay := func(s plan.Strike) bool { return s.Kind == plan.CutLink || s.Kind.Family() == plan.Clogs }
-	isDeafOrMute := func(a plan.Absence) bool { return a.Kind == plan.Deaf || a.Kind == plan.Mute }
-	return slices.ContainsFunc(p.Strikes, isOneWay) || slices.ContainsFunc(p.Absent, isDeafOrMute)
+func oneWayFaults(p plan.Plan) (periods []driver.Period) {
+	for _, s := range p.Strikes {
+		if s.Kind == plan.CutLink || s.Kind.Family() == plan.Clogs {
+			periods = append(periods, driver.Period{From: s.At, To: s.At + s.For})
+		}
+	}
+	for _, a := range p.Absent {
+		if a.Kind == plan.Deaf || a.Kind == plan.Mute {
+			periods = append(periods, driver.Period{From: a.From, To: a.To})
+		}
+	}
+	return periods
 }
 
 func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {

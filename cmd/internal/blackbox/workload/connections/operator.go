@@ -19,7 +19,7 @@ type operator struct {
 	label       string
 	inspections int
 	seen        dialogue
-	// flushPending is set once a SCRIPT FLUSH has failed, because it may still take effect.
+	// flushPending is set once a SCRIPT FLUSH has had an unknown outcome, because it may still take effect.
 	flushPending bool
 }
 
@@ -188,8 +188,8 @@ func (o *operator) scripts() {
 	if o.Conn == nil {
 		return
 	}
-	if !o.Exchange(driver.Write("SCRIPT", "FLUSH"))[0].OK() {
-		o.flushPending = true
+	if r := o.Exchange(driver.Write("SCRIPT", "FLUSH"))[0]; !r.OK() {
+		o.flushPending = o.flushPending || r.Outcome == driver.Unknown
 		return
 	}
 	if r := o.Exchange(driver.Read("SCRIPT", "EXISTS", hash))[0]; r.OK() {
