@@ -393,6 +393,12 @@ var (
 		Reason: "A sync of more than 50 ms voids the drill's expectations about time and order, but not those about the results of " +
 			"commands.",
 	})
+	SessionAtClockJump = simulator(Row{
+		Name: "session-at-clock-jump", Checks: "progress",
+		Reason: "While a partition has no majority with the right time, its timestamps may jump and end a session. A write with an " +
+			"unknown outcome then ends the drill.",
+		Manual: "guarantees.md#tolerated-failures",
+	})
 	DrillNeedsFixedMap = simulator(Row{
 		Name: "drill-needs-fixed-map", Checks: Drills,
 		Reason: "The drills of expiry, blocking commands, sessions, subscribers and rounds are skipped in an elastic cluster, whose " +

@@ -175,11 +175,23 @@ func (d *drill) submit(by actors.Ref, requests ...*request) {
 // the drill ends.
 func (d *drill) await(q *request) []store.Result {
 	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
+	if q.done && outcomeUnknown(&q.Call) && d.run.excuses(exempt.SessionAtClockJump, d.hasWrongMajority()) {
+		d.ended = true
+	}
 	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	if len(q.Results) == 0 {
 		return make([]store.Result, len(q.Ops))
 	}
 	return q.Results
+}
+
+// hasWrongMajority reports whether the partition lacks a majority whose wall clocks are within a minute of the true time.
+func (d *drill) hasWrongMajority() bool {
+	w, voters := d.run.world, d.run.monitor.consensus.Configuration(d.group()).Voters
+	isWrong := func(n raft.ID) bool {
+		return w.Clock(actors.NodeID(n)).Wall().Sub(w.Epoch().Add(w.Now())).Abs() >= time.Minute
+	}
+	return 2*len(slices.DeleteFunc(slices.Clone(voters), isWrong)) <= len(voters)
 }
 
 // do makes the first client run operations as one command.

@@ -77,3 +77,15 @@ func TestElectionsVoidOnlyExpectations(t *testing.T) {
 		}
 	}
 }
+
+func TestOneWrongClockExcusesNoUnknownOutcome(t *testing.T) {
+	r := drillRun(time.Millisecond, func(*parts) {})
+	r.play([]step{{"wrong clocks", func(d *drill) {
+		for i, n := range d.followers()[:2] {
+			d.shiftClocks(wrongBy, n)
+			if got, want := d.hasWrongMajority(), 2*(i+1) > len(d.followers()); got != want {
+				t.Errorf("with %d wrong clocks, the majority is wrong: %v, want %v", i+1, got, want)
+			}
+		}
+	}}})
+}
