@@ -45,7 +45,7 @@ func TestImportsAreThoseOfTheTable(t *testing.T) {
 
 // floors are the top-level folders that hold packages of the product, each above those that it may
 // import.
-var floors = []string{"internal", "scenarios", "actors", "raft", "ring", "kv", "client", "sim", "cmd"}
+var floors = []string{"scenarios", "actors", "raft", "ring", "kv", "client", "sim", "cmd"}
 
 func TestImportsBetweenFoldersRunOneWay(t *testing.T) {
 	floor := func(pkg string) int {

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A committedEntry is an entry that some node has applied.

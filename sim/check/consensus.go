@@ -8,8 +8,8 @@ import (
 	"sort"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Consensus checks the safety properties of the Raft paper (figure 3) and durability, for all groups of a cluster. The

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Contract checks the guarantees that clients get. It matches the outcome that a client saw for an operation with the

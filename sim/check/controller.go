@@ -5,12 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Controller checks the decisions of the cluster's controllers. It compares each decision with the newest map, and

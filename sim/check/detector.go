@@ -3,9 +3,9 @@ package check
 import (
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Detector checks the controller's failure detection: which nodes it marks down, and for how long. It compares these

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // startWaiting restarts all the timers that measure how long a replica has waited for a leader or for followers.

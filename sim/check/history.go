@@ -11,9 +11,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A History records the calls that the clients of a run made, and their results. Each call uses one key, or several

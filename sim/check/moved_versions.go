@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A key that moves gets at least the version of the last swap in its new partition. So its version can rise without a

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // maxRefusalElections is the number of election timeouts for which a leader may refuse commands while replication makes

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Protocol checks how replicas behave toward each other. Breaking one of its rules gives no client a wrong answer,

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Each case that breaks a rule on a fast node is played again after all nodes have recovered.

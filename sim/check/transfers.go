@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Transfers checks how nodes send snapshots to each other, and that files are not removed while they are being read.

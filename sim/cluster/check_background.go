@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/kv/store"
@@ -14,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // All clients of a partition wait while an entry is applied, so expiry, redelivery, eviction and moves must do their work in

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A healed cluster may have to copy much data over slow links, which takes longer than any fixed limit. So a liveness

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // overloadMemory is how long an Overloaded response may explain a failure. It exceeds the longest pause between two

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -15,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 const (

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -14,6 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 func (r *run) canRecordArchive() bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -56,8 +57,8 @@ func (d *drill) damageMemory() {
 		return c.Differs && c.Stage >= message.Compared
 	}
 	found := d.compareUntil(func() bool {
-		mayLackWitnesses := damage.installs > 0
-		return d.stopped(victim) || (mayLackWitnesses && (len(d.damaged(voters)) == 0 || isReported(victim)))
+		isReportedOrGone := len(d.damaged(voters)) == 0 || isReported(victim)
+		return d.stopped(victim) || (isReportedOrGone && r.excuses(exempt.CopiedWitness, damage.installs > 0))
 	})
 	endLoss()
 	if !d.require(found, check.DamageContained, "comparisons have not found the damage of %s on node %v", kind.name, victim) {

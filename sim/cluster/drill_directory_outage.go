@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // checkWithoutDirectory stops a majority of the directory group in a settled cluster, provided that some partition

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // The drills in this file test waiting, expiry and the memory limit on a healed cluster, in plans that use these

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/network"
 	"github.com/understudy-kv/understudy/sim/plan"
 )

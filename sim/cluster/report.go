@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/archive"
 	"github.com/understudy-kv/understudy/kv/backup"
 	"github.com/understudy-kv/understudy/kv/node"
@@ -19,6 +18,7 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/internal/plural"
 	"github.com/understudy-kv/understudy/sim/plan"
 )

@@ -5,10 +5,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 

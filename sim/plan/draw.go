@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Draw generates a plan from a scenario and a seed. Each choice uses its own random stream, so changing one rule does

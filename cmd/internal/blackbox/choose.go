@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/jobs"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/switches"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 

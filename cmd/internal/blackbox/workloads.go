@@ -31,7 +31,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/times"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/twins"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 

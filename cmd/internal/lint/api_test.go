@@ -70,7 +70,8 @@ func importablePackages(t *testing.T) (paths []string) {
 		t.Fatal(err)
 	}
 	for _, pkg := range pkgs {
-		if pkg.Name != "main" && len(pkg.GoFiles) > 0 && !strings.Contains(pkg.PkgPath+"/", "/internal/") {
+		isInternal := strings.Contains(pkg.PkgPath+"/", "/internal/") || strings.HasSuffix(pkg.PkgPath, "/sim/exempt") // see its comment
+		if pkg.Name != "main" && len(pkg.GoFiles) > 0 && !isInternal {
 			paths = append(paths, pkg.PkgPath)
 		}
 	}

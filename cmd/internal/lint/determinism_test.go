@@ -20,7 +20,7 @@ import (
 // deterministic lists the packages whose every run must depend on nothing but what
 // is handed to them.
 var deterministic = []string{
-	"actors", "ring", "internal/exempt",
+	"actors", "ring", "sim/exempt",
 	"raft", "raft/field", "raft/journal", "raft/message", "raft/peer", "raft/scale", "raft/snapshot", "raft/waits",
 	"raft/internal/members", "raft/internal/waitlist",
 	"kv/archive", "kv/backup", "kv/collection", "kv/controller", "kv/directory", "kv/eviction", "kv/node", "kv/notify", "kv/pubsub",

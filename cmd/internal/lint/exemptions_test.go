@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // TestEachExemptionIsUsed also accepts a comment that names a row of placement, because those rows are only listed.
@@ -43,7 +43,7 @@ func TestEachExemptionIsUsed(t *testing.T) {
 	}
 	for file, frontEnd := range map[string]bool{"simulator.go": false, "frontend.go": true} {
 		var variables []string
-		ast.Inspect(parseFile(t, filepath.Join(root, "internal/exempt", file)), func(n ast.Node) bool {
+		ast.Inspect(parseFile(t, filepath.Join(root, "sim/exempt", file)), func(n ast.Node) bool {
 			if spec, ok := n.(*ast.ValueSpec); ok && spec.Names[0].IsExported() {
 				variables = append(variables, spec.Names[0].Name)
 			}

@@ -13,8 +13,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Options describe how a client connects. The zero value is an ordinary client.

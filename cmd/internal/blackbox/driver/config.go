@@ -6,8 +6,8 @@ import (
 	"time"
 
 	goclient "github.com/understudy-kv/understudy/client"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Cluster is the system under test, as its clients see it. Its methods are called concurrently.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // An Effect is what a fault does to the nodes of a cluster.

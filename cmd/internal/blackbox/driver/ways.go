@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Way is a way to send a group of commands.

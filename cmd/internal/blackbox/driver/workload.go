@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Workload is the context in which the clients of one [Program] run. Their keys and channels begin with its name, so

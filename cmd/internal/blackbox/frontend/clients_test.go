@@ -14,10 +14,10 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/library"
 	"github.com/understudy-kv/understudy/sim/plan"
 	"github.com/understudy-kv/understudy/sim/simtest"

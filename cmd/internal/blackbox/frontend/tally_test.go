@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/campaign"
 	"github.com/understudy-kv/understudy/sim/cluster"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A tally adds up the outcomes of a campaign.

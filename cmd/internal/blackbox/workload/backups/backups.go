@@ -17,8 +17,8 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/backups/rdbfile"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // The history keeps the content of every backup, so a run takes only backupsPerRun of them, spread over its duration.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A dialogue holds the replies that a client expects, and those that have arrived before its connection ended.

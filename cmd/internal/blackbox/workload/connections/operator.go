@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // An operator is a client that inspects and reconfigures nodes. For each inspection, the operator connects first, and

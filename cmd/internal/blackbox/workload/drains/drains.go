@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // DrainsComplete requires that a script removes a whole queue, and that a script which only deletes its own keys is undone.

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users/permission"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // CallsForgetVariables requires that no library variable survives a call.

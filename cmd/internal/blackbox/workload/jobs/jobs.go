@@ -11,11 +11,11 @@ import (
 
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Name is the name of the workload.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory is free. Otherwise they delay

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // LoadsApplyOnce requires that each SET of a pipeline has its own outcome, and takes effect at most once and in order,

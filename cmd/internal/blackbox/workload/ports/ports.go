@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // EveryPortServes requires that every node of a healed cluster serves on every port. Only one end of a link that is too slow

@@ -9,8 +9,8 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/pubsub/delivery"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // subscriptionVerbs has the names of the commands and pushes for each kind of subscription.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // replicaCounts has the numbers of replicas that a cluster connection finds at a Redis port.

@@ -12,9 +12,9 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // slots is the state of the workload.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A style is the way in which a library treats its connections to the master.

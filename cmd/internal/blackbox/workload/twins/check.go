@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // The checks of the twins workload.

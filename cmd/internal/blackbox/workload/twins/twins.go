@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // twins is one client of the workload. It owns two families of keys at a time, the subject and the reference.

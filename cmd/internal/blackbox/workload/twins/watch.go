@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/redis/draw"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // watch sometimes watches a key of the subject. The returned function checks that the watch has noticed any change.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users/permission"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // users is the state of the workload.

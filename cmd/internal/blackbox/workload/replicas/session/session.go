@@ -11,8 +11,8 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
-	"github.com/understudy-kv/understudy/internal/exempt"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // The checks of this package.

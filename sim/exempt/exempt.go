@@ -3,6 +3,9 @@
 //
 // An exemption is no wider than its proof, and ends when its cause ends. It never excuses a lost write, a doubled write or a
 // stale read, except under a fault that docs/guarantees.md excludes. What a check requires by definition is no exemption.
+//
+// The package is not for other programs, and its names may change in any release. It is outside an internal folder only
+// because both sim and cmd import it.
 package exempt
 
 import (

@@ -567,3 +567,9 @@ var (
 			"lack the last two rounds.",
 	})
 )
+
+// Comparisons of replicas.
+var CopiedWitness = simulator(Row{
+	Name: "copied-witness", Checks: "damage-is-contained", Manual: "comparing.md#if-replicas-differ",
+	Reason: "If a replica has fetched a snapshot since all were found equal, damage has to be reported, but need not be quarantined.",
+})
