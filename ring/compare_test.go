@@ -131,7 +131,8 @@ func TestComparePlacements(t *testing.T) {
 		fullest, add, remove, replace := measure(row.place)
 		fmt.Fprintf(&table, "| %-29s | %12v | %v | %v | %v |\n", row.name, fullest, add, remove, replace)
 	}
-	t.Logf("\n%s", &table)
+	t.Logf("mean (and worst) ratio to the ideal:\n| %-29s | %12s | %11s | %11s | %11s |\n%s",
+		"scheme", "fullest node", "add one", "remove one", "replace one", &table)
 	if page, err := os.ReadFile("../cmd/internal/bench/README.md"); !strings.Contains(string(page), table.String()) {
 		t.Errorf("cmd/internal/bench/README.md does not have this table (%v)", err)
 	}
