@@ -145,6 +145,12 @@ var (
 		Name: "unwatched-groups", Checks: "watch-sees-writes",
 		Reason: "As in Redis, `WATCH` protects the entries of a stream, but not its consumer groups.",
 	})
+	LateConnection = frontEnd(Row{
+		Name: "late-connection", Checks: "former-masters-fenced",
+		Reason: "A client may reach the master that a Sentinel has named after that node has learned of its successor. The node " +
+			"cannot tell that connection from a direct client, so the writes that the client abandons on it are not fenced.",
+		Manual: "guarantees.md#changes-of-the-master",
+	})
 	SplitQueue = frontEnd(Row{
 		Name: "split-queue", Checks: "drains-complete",
 		Reason: "A script may run out of steps while a move has left its keys in two partitions, because it then earns none.",

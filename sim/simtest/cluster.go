@@ -11,6 +11,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -34,6 +35,7 @@ type Cluster struct {
 	machines    []actors.NodeID // the simulated machines of the Go clients
 	preemptions *sim.Stream
 	layouts     []layoutPeriod
+	routers     map[string]*router.Client // of the newest server at each standalone address
 
 	// Only the driver's goroutine may use the remaining fields.
 	user     actors.NodeID // the simulated machine on which the test runs
@@ -51,6 +53,7 @@ type Cluster struct {
 // open starts the cluster of a plan in a test's synctest bubble.
 func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c := &Cluster{t: t, settings: r.settings, servers: map[actors.NodeID]*server{}, stalls: newDiskStalls(), recording: rec}
+	c.routers = map[string]*router.Client{}
 	c.preemptions = r.plan.Seed.Stream("simtest preemptions of " + r.plan.Scenario)
 	var observers []func(*sim.Event) // an observer of all events costs time at every step
 	if rec != nil {

@@ -19,3 +19,16 @@ func (c *Cluster) Nodes() (nodes []Node) {
 	})
 	return nodes
 }
+
+// KnowsSuccessor reports whether the node with that standalone address has a map that is newer than the epoch, and that names
+// another node as the Sentinel master. The epoch is the config-epoch of a Sentinel's answer.
+func (c *Cluster) KnowsSuccessor(address string, epoch uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	router, started := c.routers[address]
+	if !started {
+		return false
+	}
+	m := router.Map()
+	return m.Epoch > epoch && cluster.StandaloneAddress(m.SentinelMaster) != address
+}

@@ -105,6 +105,9 @@ func (s *server) serve(ctx context.Context) {
 	if err != nil {
 		return // the node has crashed
 	}
+	c.mu.Lock()
+	c.routers[cluster.StandaloneAddress(ring.NodeID(s.node))] = store
+	c.mu.Unlock()
 	var memoryBudget int64
 	if config.Scale != 0 { // the scale reduces its parts further, so that a few clients have to wait for memory
 		memoryBudget = 512 << 20

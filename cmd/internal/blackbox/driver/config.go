@@ -62,6 +62,8 @@ type Config struct {
 	WaiterMoves func(key string) []time.Time
 	// KeyMoves, unless nil, returns the approximate times at which a key or a shard channel has moved to another partition.
 	KeyMoves func(key string) []time.Time
+	// KnowsSuccessor, unless nil, reports whether the master that a Sentinel has named has since learned of its successor.
+	KnowsSuccessor func(standaloneAddress string, configEpoch uint64) bool
 	// Tally, unless nil, records the exemptions that apply. The caller of [Run] must not use it during the run.
 	*exempt.Tally
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.

@@ -39,7 +39,7 @@ func (h *history) expectUnreadWritesIgnored(w *driver.Workload) {
 		// A lost packet can delay the end of a connection for any time.
 		if u.wasUnread(faults) && !w.Excuses(exempt.BusyRun, w.Conditions.Busy) {
 			reason := fmt.Sprintf("its client sent INCR at %v and left at %v, while %s was paused or unreachable", u.From, u.To, u.node)
-			h.expectations = append(h.expectations, expectation{u.key, 0, ClosedClientsIgnored, reason})
+			h.expect(expectation{key: u.key, rule: ClosedClientsIgnored, reason: reason})
 		}
 	}
 }

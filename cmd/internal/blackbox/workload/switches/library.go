@@ -138,6 +138,8 @@ type connection struct {
 	*driver.Client
 	library *library
 	master  master // of the newest connection
+	// isLate says that the newest connection reached its master after that node had learned of its successor.
+	isLate bool
 	// abandoned lists the writes that may still take effect.
 	abandoned []attempt
 }
@@ -148,6 +150,7 @@ type attempt struct {
 	command driver.Command
 	way     driver.Way
 	master  master
+	isLate  bool // see connection
 }
 
 func (l *library) spawn(w *driver.Workload, work func(*connection)) {
@@ -168,7 +171,13 @@ func (c *connection) open() bool {
 	if c.master.address == "" {
 		return false
 	}
-	return (c.library.style == probing && c.probe()) || c.connectTo(c.master.address)
+	c.isLate = false
+	if c.library.style == probing && c.probe() {
+		return true
+	}
+	connected := c.connectTo(c.master.address)
+	c.isLate = c.KnowsSuccessor != nil && c.KnowsSuccessor(c.master.address, uint64(c.master.epoch))
+	return connected
 }
 
 func (c *connection) connectTo(address string) bool {
@@ -198,7 +207,7 @@ func (c *connection) try(way driver.Way, commands ...driver.Command) (first driv
 	results := c.Send(way, commands...)
 	for i, r := range results {
 		if r.Outcome == driver.Unknown {
-			c.abandoned = append(c.abandoned, attempt{driver.Period{From: r.Began, To: r.Ended}, commands[i], way, c.master})
+			c.abandoned = append(c.abandoned, attempt{driver.Period{From: r.Began, To: r.Ended}, commands[i], way, c.master, c.isLate})
 		}
 		if r.IsError() && c.Conditions.Planned {
 			c.Failf(PlannedPausesShort, "%s returned %s at %s", commands[i], driver.Show(r.Value), c.ConnectedTo)

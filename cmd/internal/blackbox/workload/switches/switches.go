@@ -12,6 +12,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	redelivered "github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/jobs"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Name is the name of the workload.
@@ -45,6 +46,8 @@ type expectation struct {
 	value int64
 	// rule is the check that requires the value, and reason says why.
 	rule, reason string
+	// isLate says that a write was abandoned on a late connection: see [connection].
+	isLate bool
 }
 
 // history is what the clients have seen.
@@ -59,6 +62,8 @@ type history struct {
 	newest      master
 	newestSince time.Duration
 }
+
+func (h *history) expect(e expectation) { h.expectations = append(h.expectations, e) }
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
@@ -104,7 +109,7 @@ func (h *history) check(c *driver.Client) {
 		if !ok {
 			return
 		}
-		if got := numberIn(results[0]); got != e.value {
+		if got := numberIn(results[0]); got != e.value && !c.Excuses(exempt.LateConnection, e.isLate) {
 			c.Failf(e.rule, "%s returned %d at the end instead of %d: %s", e.key.read(), got, e.value, e.reason)
 		}
 	}

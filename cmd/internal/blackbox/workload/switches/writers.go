@@ -179,7 +179,7 @@ func (w *writer) changeBoth(a, b key) driver.Command {
 func (w *writer) expectOneRun(o operation) {
 	reason := fmt.Sprintf("%s, and repeated it at %s", w.describeAbandoned(), w.ConnectedTo)
 	for _, k := range o.keys {
-		w.history.expectations = append(w.history.expectations, expectation{k, w.values[k], PlannedWorkHarmless, reason})
+		w.history.expect(expectation{key: k, value: w.values[k], rule: PlannedWorkHarmless, reason: reason})
 	}
 }
 
@@ -206,7 +206,8 @@ func (w *writer) expectUnchanged(k key, command driver.Command, r driver.Result)
 		value = w.serial
 	}
 	reason := fmt.Sprintf("%s, and the new master %s answered %s at %v", w.describeAbandoned(), w.ConnectedTo, command, r.Ended)
-	w.history.expectations = append(w.history.expectations, expectation{k, value, FormerMastersFenced, reason})
+	isLate := slices.ContainsFunc(w.abandoned, func(a attempt) bool { return a.isLate })
+	w.history.expect(expectation{key: k, value: value, rule: FormerMastersFenced, reason: reason, isLate: isLate})
 }
 
 func (w *writer) describeAbandoned() string {
