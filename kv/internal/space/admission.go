@@ -142,9 +142,9 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 		fits = journalCanTake
 	case q.For == peer.Backlog:
 		breaksInvariant := l.canCompact() && int64(q.Bytes) > max(l.journalSpace(), l.shortBytes())
-		fits = journalCanTake && !breaksInvariant && bytes <= l.Available()-l.forDeletions()/2
+		fits = journalCanTake && !breaksInvariant && bytes <= l.available()-l.forDeletions()/2
 	case q.For == peer.NoGrowth, q.For == peer.Deletion: // where compaction cannot help, only deletions can
-		leavesDeletions := q.For == peer.Deletion || bytes <= l.Available()-l.forDeletions()
+		leavesDeletions := q.For == peer.Deletion || bytes <= l.available()-l.forDeletions()
 		fits = journalCanTake && leavesDeletions && int64(q.Bytes) <= max(l.journalSpace(), l.shortBytes())
 	case curable && p.reclaiming():
 		return waitOrPostpone

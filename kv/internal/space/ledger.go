@@ -94,7 +94,8 @@ func (l *ledger) forLogs() int64 {
 }
 
 // forDeletions returns the last space, which leaders give only to deletions. A follower that catches up may use half of it.
-// This space must also hold the snapshot that is left after the deletions, or they would free nothing.
+// This space must also hold the snapshot that is left after the deletions, or they would free nothing. That snapshot can wait for
+// temporary files to go, so they may occupy the last space.
 func (l *ledger) forDeletions() int64 { return max(l.base(), min(l.largest, maxSnapshotReserve)) / 2 }
 
 // shortBytes returns the length of the longest command that is granted although the journal has no space. Logs whose total

@@ -121,6 +121,8 @@ func TestAnswers(t *testing.T) {
 	nearlyFullWriting := situation{available: 700 * mb, replica: peer.DiskUse{Next: 500 * mb, Pending: 50 * mb}}
 	underCeilings := situation{available: 1100 * mb, replica: peer.DiskUse{Next: 500 * mb, Unclaimed: 200 * mb}}
 	fetching := situation{available: 200 * mb, replica: data, transfers: fetched(100 * mb)}
+	sending := situation{available: 100 * mb, replica: data, transfers: snapshot.Transfers{UseSpace: true, Obsolete: 500 * mb}}
+	capturing := situation{available: 100 * mb, replica: peer.DiskUse{Next: 500 * mb, Busy: true, Extra: 500 * mb}}
 	nearlyBlocked := situation{available: 8 * mb, replica: data}
 	crowded := situation{available: 200 * mb, replica: data}
 	fullFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{State: wire.DiskFull, Credit: 16 * mb}}
@@ -163,6 +165,9 @@ func TestAnswers(t *testing.T) {
 		{"a long command where compaction cannot help", crowded, peer.NoGrowth, 10 * mb, peer.SpaceAnswer{}},
 		{"entries that the group needs", crowded, peer.Essential, 10 * mb, peer.SpaceAnswer{Granted: true}},
 		{"a pop that would use the space of a shrunken snapshot", situation{available: 100 * mb, replica: data}, peer.NoGrowth, 100, peer.SpaceAnswer{}},
+		{"a pop while an obsolete snapshot is being sent", sending, peer.NoGrowth, 100, peer.SpaceAnswer{Granted: true}},
+		{"a pop while a snapshot is being written", capturing, peer.NoGrowth, 100, peer.SpaceAnswer{Granted: true}},
+		{"a backlog while an obsolete snapshot is being sent", sending, peer.Backlog, 100, peer.SpaceAnswer{Granted: true}},
 		{"a backlog that would take the space of a snapshot", full, peer.Backlog, 200 * mb, peer.SpaceAnswer{}},
 		{"entries for a node that is left behind", full, peer.Dispensable, 1, peer.SpaceAnswer{}},
 		{"such entries after space has returned", ample, peer.Dispensable, mb, peer.SpaceAnswer{Granted: true}},
