@@ -278,6 +278,9 @@ var ErrNoFile = errors.New("no such file")
 // ErrTooManyFiles is wrapped by the error of [FileWritten] or [FileSealed] when no file descriptor was available.
 var ErrTooManyFiles = errors.New("too many open files")
 
+// ErrNoSpace is wrapped by the error of [FileWritten] or [FileSealed] when the volume or its quota was full.
+var ErrNoSpace = errors.New("no space left on device")
+
 // A Mark names a rarely executed branch. Counting marks shows whether a simulation ever reaches the branch. Each
 // package with such branches lists its marks.
 type Mark struct {

@@ -70,6 +70,20 @@ func startWithReserve(t *testing.T, root string, segmentBytes int) *client {
 	return c
 }
 
+func TestFileReportsALackOfSpace(t *testing.T) {
+	root := smallVolume(t)
+	if root == "" {
+		return
+	}
+	c := startWithReserve(t, root, 100_000)
+	fillVolume(t, root)
+	for _, err := range []error{c.write("long", strings.Repeat("x", actors.MaxPieceBytes)).Err, c.seal("long").Err} {
+		if !errors.Is(err, actors.ErrNoSpace) {
+			t.Errorf("writing a file to a full volume returned %v", err)
+		}
+	}
+}
+
 // The full volume causes short writes at many positions, including in margins and at the ends of segments.
 func TestLogUsesTheReserveAndThenWaits(t *testing.T) {
 	root := smallVolume(t)

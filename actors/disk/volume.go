@@ -225,12 +225,16 @@ func tooManyOpenFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// markExhausted wraps [actors.ErrTooManyFiles] around an error that reports a lack of file descriptors.
+// markExhausted wraps [actors.ErrTooManyFiles] or [actors.ErrNoSpace] around an error that reports a lack of file descriptors or
+// of space.
 func markExhausted(err error) error {
-	if !tooManyOpenFiles(err) {
-		return err
+	switch {
+	case tooManyOpenFiles(err):
+		return fmt.Errorf("%w: %w", actors.ErrTooManyFiles, err)
+	case noSpace(err):
+		return fmt.Errorf("%w: %w", actors.ErrNoSpace, err)
 	}
-	return fmt.Errorf("%w: %w", actors.ErrTooManyFiles, err)
+	return err
 }
 
 // retryOpen retries open, which must be safe to repeat, while no file descriptor is available. To the waiting actor

@@ -203,6 +203,20 @@ func TestRepeatedEntriesDoNotStayPending(t *testing.T) {
 	}
 }
 
+func TestRecoveredLogIsReportedUntilItIsApplied(t *testing.T) {
+	const bytes = 1000
+	entries := []raft.Entry{word(1, 1, strings.Repeat("+", bytes)), word(2, 1, "+")}
+	s := start(t, raft.State{Vote: raft.Vote{Term: 1}, Entries: entries}, 1, 2, 3)
+	s.turn(post{node, peer.DiskLimits{Share: 1}})
+	if got := lastDiskUse(s).Recovered; got < bytes {
+		t.Errorf("the replica reported %d recovered bytes after its start", got)
+	}
+	s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 2, LogTerm: 1, Commit: 2}))
+	if use := lastDiskUse(s); use.Recovered != 0 || use.Log < bytes {
+		t.Errorf("the replica reported %+v after it had applied its log", use)
+	}
+}
+
 // A cappedTape undoes commands whose ceiling is below what it needs, and then reports an excess of 100 bytes.
 type cappedTape struct {
 	storedTape

@@ -41,6 +41,7 @@ func (p *Peer) startReplica(ctx actors.Context) {
 	p.ctx = nil
 	p.status, p.memberTable.current = p.replica.Status(), false
 	p.comparison.replayedIndex, p.comparison.replayedTerm = p.status.Last, p.status.LastTerm
+	p.space.recovered = p.replica.BytesAfter(s.Snapshot.Index)
 	// The replica owns the state now. The last saved vote and floor stay here, in case the replica is erased.
 	p.config.State = raft.State{Vote: s.Vote, Floor: s.Floor}
 }

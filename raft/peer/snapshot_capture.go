@@ -38,6 +38,7 @@ type captureState struct {
 	// These fields outlast a capture, and apply in every stage.
 	requested  bool       // begin the next capture before it is due
 	failed     bool       // a capture has failed since the newest snapshot
+	faulted    bool       // see [DiskUse.Faulted]
 	begunIndex raft.Index // the index of the last capture that began, even if it has failed
 }
 
@@ -104,7 +105,7 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	c.current = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes, estimate: p.estimateSnapshot()}
 	p.space.retire(s.appliedData(), false)
 	p.space.olderLogBytes, p.space.retired = p.logBytes(), 0
-	c.begunIndex, c.requested = next.Index, false
+	c.begunIndex, c.requested, c.faulted = next.Index, false, false
 	s.appliedBytes, s.capturedWork = 0, s.countedWork
 	p.writePiece(ctx)
 }
@@ -145,7 +146,7 @@ func (p *Peer) pieceWritten(ctx actors.Context, m snapshot.Written) {
 	switch {
 	case c == nil || !m.Snapshot.Equal(c.snapshot) || m.Pieces != c.pieces: // the piece belongs to an aborted capture
 	case m.Err != nil: // the manager has logged it
-		p.capture.failed = true
+		p.capture.failed, p.capture.faulted = true, !errors.Is(m.Err, actors.ErrNoSpace)
 		p.awaitRemovals(ctx, c.bytes)
 		p.endCapture()
 		if errors.Is(m.Err, actors.ErrTooManyFiles) {

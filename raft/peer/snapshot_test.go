@@ -384,6 +384,21 @@ func TestCaptureWithoutFileDescriptorIsRepeatedWithoutWrites(t *testing.T) {
 	expect(t, "after a second", asked(s.take()), "write 4@1 #0 last=false")
 }
 
+func TestLackOfSpaceIsNoFaultOfTheDisk(t *testing.T) {
+	for err, faulted := range map[error]bool{actors.ErrNoSpace: false, actors.ErrTooManyFiles: true} {
+		s := few(t, 4)
+		s.turn(post{node, peer.DiskLimits{}})
+		s.follow(4)
+		failed := wrote(writes(s.take())[0])
+		failed.Err = fmt.Errorf("write: %w", err)
+		s.turn(failed)
+		s.turn(snapshot.RemovalsDone{})
+		if use := lastDiskUse(s); use.Group == 0 || use.Faulted != faulted {
+			t.Errorf("after %q, the replica reported %+v", err, use)
+		}
+	}
+}
+
 // An earlier process may have written the snapshot, and crashed before it could record that.
 func TestExistingSnapshotEndsCapture(t *testing.T) {
 	s := few(t, 4)

@@ -81,6 +81,8 @@ type DiskUse struct {
 	Log int
 	// Pending is what was admitted to the log and is not applied yet.
 	Pending int
+	// Recovered is the length of the log with which the replica has started, until all of that log is applied.
+	Recovered int
 	// Unclaimed is how much data the ceilings of the pending entries permit beyond what the node has granted for them.
 	Unclaimed int
 	// Asking means that the replica awaits a [SpaceAnswer], so Pending lacks a grant that may be on its way.
@@ -95,6 +97,8 @@ type DiskUse struct {
 	// Extra additional bytes.
 	Busy  bool
 	Extra int
+	// Faulted says that the last snapshot has failed for another reason than a lack of space.
+	Faulted bool
 	// Starved says that the replica needs a snapshot from its leader, which did not fit. It is reported after each
 	// attempt.
 	Starved bool
@@ -127,6 +131,7 @@ type spaceState struct {
 	capturedBytes int // Stored.SnapshotBytes of the state in the newest snapshot
 	replacedBytes int // the length of the older snapshots that are still needed
 	releasedBytes int // the length of the files that are being removed
+	recovered     int // see DiskUse
 	olderLogBytes int // applied between the newest snapshot and the start of the last capture
 }
 
@@ -199,9 +204,12 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		// for the entry that lets it apply its log.
 		space.pending = min(space.pending, p.replica.BytesAfter(p.applied))
 	}
+	if !p.running() || p.applied >= min(p.comparison.replayedIndex, p.status.Last) {
+		space.recovered = 0
+	}
 	estimate := p.estimateSnapshot()
 	u := DiskUse{Group: p.config.Group, Log: p.logBytes(), Pending: space.pending + space.funded, Growth: estimate - space.capturedBytes}
-	u.Growth = max(u.Growth, -s.newestBytes)
+	u.Growth, u.Recovered = max(u.Growth, -s.newestBytes), space.recovered
 	u.Next = max(estimate, s.newestBytes+u.Growth)
 	u.Debt = max(u.Growth, min(u.Log, estimate-s.newestBytes), 0)
 	if c := p.capture.current; c != nil {
@@ -215,7 +223,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		u.Busy, u.Extra = true, u.Extra+space.releasedBytes
 	}
 	u.Leads, u.Unclaimed = p.leadingTerm() != 0, max(p.highestCeiling()-estimate-space.funded, 0)
-	u.Asking, u.NeedsLeftBehind = space.asking, needsLeftBehind
+	u.Asking, u.NeedsLeftBehind, u.Faulted = space.asking, needsLeftBehind, p.capture.faulted
 	u.Starved = space.starved && p.applied == space.starvedAt
 	u.Excess, space.excess = space.excess, 0
 	old := &space.reported
@@ -225,7 +233,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		u.Pending = 0 // nobody waits for space
 	}
 	underWay := func(now, before int) bool { return moved(now, before) || (now == 0 && before > 0) }
-	stateChanged := u.Busy != old.Busy || u.Starved != old.Starved || u.Extra != old.Extra || u.Excess > 0
+	stateChanged := u.Busy != old.Busy || u.Starved != old.Starved || u.Extra != old.Extra || u.Recovered != old.Recovered || u.Excess > 0
 	sizeChanged := moved(u.Log, old.Log) || moved(u.Next, old.Next) || underWay(u.Pending, old.Pending) || underWay(u.Unclaimed, old.Unclaimed)
 	if space.asked || stateChanged || sizeChanged {
 		space.asked, space.reported = false, u

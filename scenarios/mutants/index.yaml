@@ -502,6 +502,22 @@
   bug: a leader grants the space of a deletion that later writes have already taken
   package: kv/internal/space
   checks: [TestGrowthWithoutAGrantCountsAgainstAFollowersReport]
+- id: D30
+  bug: a node leaves short logs to a copy of the journal that does not fit
+  package: kv/internal/space
+  checks: [TestDeletionsOfAbsentKeysLeaveTheSpaceToCompact]
+- id: D31
+  bug: deletions take the space for a compaction while snapshots fail
+  package: kv/internal/space
+  checks: [TestDeletionsOfAbsentKeysLeaveTheSpaceToCompact]
+- id: D32
+  bug: entries take the space for a compaction before a recovered log is applied
+  package: kv/internal/space
+  checks: [TestEntriesWaitUntilEarlierEntriesAreApplied]
+- id: D33
+  bug: a node refuses pops because a temporary file occupies its last space
+  package: kv/internal/space
+  checks: [TestAnswers]
 - id: DV01
   bug: a follower drops a whole message although half of it fits on its disk
   package: raft/peer

@@ -18,7 +18,7 @@ import (
 // Errors that faults and misuse cause. Actors see them wrapped, with the name of the
 // log or file.
 var (
-	ErrFull = errors.New("no space left on device")
+	ErrFull = actors.ErrNoSpace
 	// ErrExhausted: the process has too many open files to create another one.
 	ErrExhausted = actors.ErrTooManyFiles
 	ErrIO        = errors.New("input/output error")

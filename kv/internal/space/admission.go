@@ -1,6 +1,7 @@
 package space
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -129,6 +130,8 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 		return waitOrPostpone
 	case q.For == peer.NoGrowth && int64(q.Bytes) > l.journalSpace() && led > l.shortBytes():
 		return waitOrPostpone // a compaction will help once the pending entries are applied
+	case !late && p.awaitsApplying(q, led):
+		return waiting
 	}
 
 	bytes, cost := l.pending+int64(q.Bytes), p.costOfGrowth(q)
@@ -164,6 +167,22 @@ func (p *Planner) judge(q *request, led int64, late bool) verdict {
 		return waiting
 	}
 	return denied
+}
+
+// awaitsApplying reports whether a request would take the space for a compaction that must first wait for entries to be
+// applied. No snapshot can replace such entries yet.
+//
+// These entries may in turn need the request. The entries of this node's leaders wait for followers that may have the same
+// trouble, and a recovered log gets its commit index with its replica's next entries, so neither counts. For all other cases,
+// requests wait only once for maxWait until the entries are applied.
+func (p *Planner) awaitsApplying(q *request, led int64) bool {
+	l := &p.ledger
+	unapplied := l.pending - led + l.recovered - int64(p.replica(q.Group).Recovered)
+	if unapplied <= l.shortBytes() || int64(q.Bytes) <= l.journalSpace() || l.largest+l.debt > l.available()-l.forLogs() {
+		return false
+	}
+	p.applyDeadline = cmp.Or(p.applyDeadline, p.now+maxWait)
+	return p.now < p.applyDeadline
 }
 
 // costOfGrowth returns how much usable space is gone if a request adds as much data as it is long, together with everything

@@ -27,7 +27,7 @@ type ledger struct {
 	actors.Space
 
 	// Sums of the fields of [peer.DiskUse]. Grown and deleted are the sums of the positive and the negative Growth.
-	data, log, debt, grown, deleted, pending, unclaimed int64
+	data, log, debt, grown, deleted, pending, recovered, unclaimed int64
 
 	largest      int64 // the longest next snapshot
 	largestAhead int64 // the same if everything that is pending adds as much data as it may
@@ -65,6 +65,7 @@ func newLedger(volume actors.Space, j journal.Size, t snapshot.Transfers, replic
 		l.grown += int64(max(u.Growth, 0))
 		l.deleted += int64(max(-u.Growth, 0))
 		l.pending += int64(u.Pending)
+		l.recovered += int64(u.Recovered)
 		l.largest = max(l.largest, int64(u.Next))
 		l.unclaimed += int64(u.Unclaimed)
 		l.largestAhead = max(l.largestAhead, int64(u.Next+u.Pending+u.Unclaimed))

@@ -1,6 +1,7 @@
 package space
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math"
@@ -79,6 +80,42 @@ func TestSharesDoNotOutrunADistantFollower(t *testing.T) {
 	}
 	if !filled {
 		t.Error("no run has filled a node")
+	}
+}
+
+// Deletions may use the last space, and any number of them may free nothing. Writes must resume although no key is deleted.
+func TestDeletionsOfAbsentKeysLeaveTheSpaceToCompact(t *testing.T) {
+	absent := profile{replicas: []int{1, 2, 3}, clients: []int{16}, parts: []int{512}, always: []form{absentKey}, overfills: true}
+	for _, c := range []struct {
+		name     string
+		openTime time.Duration
+		failing  bool
+	}{
+		{name: "the journal opens its next generation slowly", openTime: 2 * time.Second},
+		{name: "snapshots fail", failing: true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			for seed := *firstSeed; seed < *firstSeed+cmp.Or(*seeds, 8); seed++ {
+				m := newModel(seed, &absent)
+				m.workload.deletes = 0
+				m.start()
+				for _, p := range m.partitions {
+					m.insist("a write", p, command{kind: write, bytes: 100, growth: m.smallestVolume / pick(m.chance, 12, 24, 100)})
+				}
+				small := m.nodes[0].volume
+				small.openTime, small.failing = c.openTime, c.failing
+				m.send(4000)
+				small.openTime, small.failing = 0, false
+				m.send(500)
+				m.require("the space does not return", func() bool { return m.nodes[0].sent.Status.State == wire.DiskOK })
+				for _, p := range m.partitions {
+					m.insist("a write", p, command{kind: write, bytes: 1000, growth: 1000})
+				}
+				if m.failure != nil {
+					t.Errorf("seed %d: %v", seed, m.failure)
+				}
+			}
+		})
 	}
 }
 

@@ -63,12 +63,13 @@ type Planner struct {
 	changedBytes int64 // how much logs, states and snapshots have changed since the last plan
 	excess       int64 // the greatest [peer.DiskUse.Excess] since the planner last considered a pass
 
-	requests     []request            // the waiting requests, the oldest first
-	granted      map[raft.GroupID]int // the bytes of each grant that its replica may not have received yet
-	starvedUntil time.Duration        // see starvedTime
-	fetchFailed  time.Duration        // when a fetch last failed for lack of space
-	reclaimer    reclaimer
-	idleness     idleness
+	requests      []request            // the waiting requests, the oldest first
+	granted       map[raft.GroupID]int // the bytes of each grant that its replica may not have received yet
+	starvedUntil  time.Duration        // see starvedTime
+	fetchFailed   time.Duration        // when a fetch last failed for lack of space
+	applyDeadline time.Duration        // see awaitsApplying; zero if no request has waited
+	reclaimer     reclaimer
+	idleness      idleness
 
 	// The inputs and the result of the last plan.
 	now    time.Duration
@@ -247,6 +248,9 @@ func (p *Planner) measure(now time.Duration, volume actors.Space) {
 	l, old := &p.ledger, p.plan
 	p.total = l.reconcile(p.total)
 	p.reclaimer.noteLedger(l)
+	if l.pending+l.recovered <= l.shortBytes() {
+		p.applyDeadline = 0
+	}
 	p.plan = Plan{Reserve: old.Reserve, KeepFree: old.KeepFree, Limits: old.Limits, Answers: old.Answers[:0], Snapshots: old.Snapshots[:0]}
 
 	status := wire.DiskStatus{Capacity: uint64(l.Capacity), Free: uint64(l.Free)}

@@ -48,7 +48,7 @@ type pass struct {
 	running   []passSnapshot
 	renewing  bool   // the snapshots are done, and the journal is being compacted
 	began     ledger // at the start of the pass
-	fair      bool   // the pass began with logs to replace, and no transfer has competed for space
+	fair      bool   // the pass began with logs to replace, and neither a transfer nor a fault of the disk has disturbed it
 	compacted bool   // a log has become shorter during the pass
 	// hopeless means that the pass follows a futile pass, and has no log to replace. Requests do not wait for it. They
 	// could otherwise be postponed forever, because such passes recur about as often as a request becomes late.
@@ -110,7 +110,8 @@ func (p *Planner) reclaimIfShort() {
 		replaced = max(replaced, p.replicas[i].Next-p.replicas[i].Debt)
 	}
 	allFit := l.debt+int64(replaced) <= l.available()-l.forLogs()
-	least := gain / int64(4*len(p.replicas)+1) // shorter logs are copied instead, and total at most a quarter of the gain
+	// Shorter logs are copied instead. They total at most a quarter of the gain, and of the space for the copy.
+	least := min(gain, max(l.available()-l.debt, 0)) / int64(4*len(p.replicas)+1)
 	p.beginPass(Short, func(u peer.DiskUse) bool {
 		return int64(u.Log+max(-u.Growth, 0)) > least && (allFit || u.Growth <= u.Log/8)
 	})
@@ -203,6 +204,7 @@ func (r *reclaimer) endsSnapshot(u peer.DiskUse) bool {
 		r.pass.running[i].confirmed = true
 	case r.pass.running[i].confirmed || u.Log == 0:
 		r.pass.running = slices.Delete(r.pass.running, i, i+1)
+		r.pass.fair = r.pass.fair && !u.Faulted // deletions cannot cure a fault, and would take the space for the next attempt
 		return true
 	}
 	return false

@@ -2,6 +2,7 @@ package space
 
 import (
 	"testing"
+	"time"
 
 	"github.com/understudy-kv/understudy/raft/journal"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -117,6 +118,79 @@ func TestFollowerReclaimsSpaceForACommandAboveItsCeiling(t *testing.T) {
 		s := situation{available: 1000 * mb, replica: peer.DiskUse{Next: 10 * mb, Growth: -300 * mb, Log: mb, Excess: excess}, journal: mb}
 		if plan := s.planner().Plan(0, s.volume()); (len(plan.Snapshots) > 0) != reclaims {
 			t.Errorf("with an excess of %d bytes, the plan is %+v", excess, plan)
+		}
+	}
+}
+
+// Each log is short compared with the journal, but the journal cannot copy them all.
+func TestPassReplacesLogsWhoseCopyWouldNotFit(t *testing.T) {
+	use := peer.DiskUse{Next: 50 * mb, Log: 60 * mb}
+	s := situation{available: 150 * mb, replica: use, journal: 1300 * mb}
+	p := s.planner()
+	use.Group = 2
+	p.AddReplica(2)
+	p.ReportReplica(0, s.volume(), use)
+	if plan := p.Plan(0, s.volume()); len(plan.Snapshots) == 0 {
+		t.Errorf("the plan is %+v", plan)
+	}
+}
+
+// A pass has failed, because the journal holds entries that no snapshot can replace yet.
+func TestEntriesWaitUntilEarlierEntriesAreApplied(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		available  int64
+		own, other peer.DiskUse
+		waits      bool
+	}{
+		{"nothing is unapplied", 510 * mb, peer.DiskUse{}, peer.DiskUse{}, false},
+		{"entries are pending", 510 * mb, peer.DiskUse{Pending: 3 * mb}, peer.DiskUse{}, true},
+		{"entries are pending in a partition that this node leads", 510 * mb, peer.DiskUse{}, peer.DiskUse{Leads: true, Pending: 3 * mb}, false},
+		{"another replica has recovered a log", 510 * mb, peer.DiskUse{}, peer.DiskUse{Recovered: 300 * mb}, true},
+		{"the same replica has recovered a log", 510 * mb, peer.DiskUse{Recovered: 300 * mb}, peer.DiskUse{}, false},
+		{"only deletions can make the snapshot fit", 400 * mb, peer.DiskUse{}, peer.DiskUse{Recovered: 300 * mb}, false},
+	} {
+		c.own.Next, c.other.Group = 500*mb, 2
+		s := situation{available: c.available, replica: c.own, journal: 400 * mb}
+		p := s.vainPass(t, false)
+		p.AddReplica(2)
+		p.ReportReplica(confirmTimeout, s.volume(), c.other)
+		p.Request(0, peer.SpaceRequest{Group: 1, Bytes: mb, For: peer.Essential})
+		answers := p.Plan(confirmTimeout, s.volume()).Answers
+		if waits := len(answers) == 0; waits != c.waits {
+			t.Errorf("%s: the answers are %+v", c.name, answers)
+		} else if waits {
+			answers = p.Plan(maxWait, s.volume()).Answers
+		}
+		if len(answers) != 1 || !answers[0].Granted {
+			t.Errorf("%s: the last answers are %+v", c.name, answers)
+		}
+	}
+}
+
+// The unapplied entries may need any number of further messages.
+func TestEntriesWaitOnlyOnceForTheSameUnappliedEntries(t *testing.T) {
+	s := situation{available: 510 * mb, replica: peer.DiskUse{Group: 1, Next: 500 * mb}, journal: 400 * mb}
+	p := s.vainPass(t, false)
+	for _, step := range []struct {
+		at      time.Duration
+		pending int
+		asks    bool
+		answers int
+	}{
+		{1 * time.Second, 3 * mb, true, 0},
+		{3 * time.Second, 3 * mb, false, 1},
+		{3 * time.Second, 3 * mb, true, 1},
+		{4 * time.Second, 0, false, 0},
+		{4 * time.Second, 3 * mb, true, 0},
+	} {
+		s.replica.Pending = step.pending
+		p.ReportReplica(step.at, s.volume(), s.replica)
+		if step.asks {
+			p.Request(step.at, peer.SpaceRequest{Group: 1, Bytes: mb, For: peer.Essential})
+		}
+		if answers := p.Plan(step.at, s.volume()).Answers; len(answers) != step.answers {
+			t.Errorf("in step %+v, the answers are %+v", step, answers)
 		}
 	}
 }

@@ -16,6 +16,8 @@ type volume struct {
 	capacity       int
 	bytesPerSecond int
 	syncTime       time.Duration
+	openTime       time.Duration // how long the journal takes to create its next generation
+	failing        bool          // snapshots cannot be written
 	reserve        actors.Reserve
 
 	foreignBytes int // taken by another program
@@ -27,9 +29,10 @@ type volume struct {
 }
 
 type file struct {
-	pieces         [][]byte
-	bytes          int
-	sealed, failed bool
+	pieces [][]byte
+	bytes  int
+	sealed bool
+	err    error
 }
 
 // available is negative while the journal waits for space.
@@ -75,7 +78,7 @@ type disk struct {
 	busyUntil time.Duration
 }
 
-var errVolumeFull = errors.New("no space left on the volume")
+var errFailing = errors.New("input/output error")
 
 // enqueue runs an operation on the given number of bytes, and sends the manager its result.
 func (d *disk) enqueue(bytes int, operation func() actors.Message) {
@@ -98,9 +101,13 @@ func (d *disk) WriteFile(name string, piece []byte) {
 			d.files[name] = &file{}
 		}
 		f, bytes := d.files[name], len(piece)+indexEntryBytes
-		if f.failed || int64(d.available()-bytes) < d.reserve.KeptFrom(int64(f.bytes+bytes)) {
-			f.failed = true
-			return actors.FileWritten{File: name, Err: errVolumeFull}
+		if d.failing {
+			f.err = errFailing
+		} else if int64(d.available()-bytes) < d.reserve.KeptFrom(int64(f.bytes+bytes)) {
+			f.err = actors.ErrNoSpace
+		}
+		if f.err != nil {
+			return actors.FileWritten{File: name, Err: f.err}
 		}
 		f.pieces = append(f.pieces, piece)
 		f.bytes += bytes
@@ -112,8 +119,8 @@ func (d *disk) WriteFile(name string, piece []byte) {
 func (d *disk) SealFile(name string) {
 	d.enqueue(0, func() actors.Message {
 		f := d.files[name]
-		if f.failed {
-			return actors.FileSealed{File: name, Err: errVolumeFull}
+		if f.err != nil {
+			return actors.FileSealed{File: name, Err: f.err}
 		}
 		f.sealed = true
 		return actors.FileSealed{File: name, Pieces: len(f.pieces)}
@@ -156,6 +163,7 @@ type (
 		peer  actors.Ref
 		saved journal.Saved
 	}
+	opened      struct{}
 	pieceCopied struct{}
 )
 
@@ -173,12 +181,13 @@ func (j *sizedJournal) Receive(ctx actors.Context, from actors.Ref, m actors.Mes
 		}
 	case journal.Renew:
 		live := j.liveBytes()
-		j.copying = j.journalBytes-live >= live/4 && 2*live <= j.available()
-		renewed = !j.copying
-		if j.copying {
-			j.uncopied = live
-			ctx.After(j.syncTime, pieceCopied{})
+		renewed = j.journalBytes-live < live/4 || 2*live > j.available()
+		if !renewed {
+			ctx.After(j.openTime, opened{})
 		}
+	case opened:
+		j.copying, j.uncopied = true, j.liveBytes()
+		ctx.After(j.syncTime, pieceCopied{})
 	case pieceCopied:
 		renewed = !j.copyPiece(ctx)
 	}
