@@ -154,12 +154,12 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call, beg
 		case 2*len(working) <= len(r.groupMap().Owners[p]),
 			r.excuses(exempt.MemoryAtLimit, lacksMemory && slices.ContainsFunc(healthy, wasFull)),
 			r.excuses(exempt.FullVolume, slices.ContainsFunc(healthy, r.mayBeFull)),
-			r.excuses(exempt.LowVolume, refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow)):
+			r.excuses(exempt.LowVolume, refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow)),
+			r.excuses(exempt.FullDiskWithoutController, refusedForSpace(c) && !r.elastic() && len(healthy) < len(r.holdersOf(p))):
 			return true
 		}
 	}
-	return r.excuses(exempt.FullDiskWithoutController, refusedForSpace(c) && !r.elastic()) ||
-		r.excuses(exempt.ClientAtLimit, r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
+	return r.excuses(exempt.ClientAtLimit, r.plan.Limits.Load > 0 && failedWith(c, router.Overloaded))
 }
 
 // fullReportAge is how long a leader may not know that a full server has free memory again.
@@ -171,9 +171,10 @@ func (r *run) lackedMemory(n actors.NodeID, since time.Duration) bool {
 }
 
 // mayBeLow reports whether a server may lack the ample space without which no full disk is left behind. Ample space is a fifth of
-// the volume, in addition to the eighth that stays free. The rest allows for other files.
+// the volume, in addition to the eighth that stays free. That leaves 67.5%, or 66.25% for a disk that has been low. The rest allows
+// for other files.
 func (r *run) mayBeLow(n actors.NodeID) bool {
-	return r.plan.Volume() > 0 && r.neededBytes(n) > r.volumeOf(n)*3/5
+	return r.plan.Volume() > 0 && r.neededBytes(n) > r.volumeOf(n)*65/100
 }
 
 func refusedForSpace(c *router.Call) bool {

@@ -273,9 +273,12 @@ func (r *run) checkLog(n actors.NodeID, g check.Group, s raft.Status) {
 			g, n, before, c.Raft.TrailingBytes)
 	}
 	due := max(c.SnapshotBytes, r.snapshotBytes(n, g, s.Snapshot))
-	// After a failed snapshot, the next is due when the log has grown by the same amount again. That also holds for a
-	// snapshot that was refused because the same snapshot was being fetched.
-	behind, afterFailures := r.monitor.consensus.LogBytes(g, s.Snapshot+1, s.Last), due*(2+int(r.disks[n].Counts().Files.Failures))
+	// After a failed snapshot, the next is due when the log has grown by the same amount again. The entries that have crossed
+	// the threshold may take as much once more.
+	behind, afterFailures := r.monitor.consensus.LogBytes(g, s.Snapshot+1, s.Last), due
+	if failures := int(r.disks[n].Counts().Files.Failures); failures > 0 {
+		afterFailures *= 2 + failures
+	}
 	if behind > due && !r.excuses(exempt.FailedSnapshot, behind <= afterFailures) {
 		r.failf(check.LogsCompacted, "%v: node %v has %d bytes of log after its snapshot, but a new snapshot is due after %d",
 			g, n, behind, afterFailures)

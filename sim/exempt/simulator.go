@@ -234,7 +234,8 @@ var (
 	})
 	FullDiskWithoutController = simulator(Row{
 		Name: "full-disk-without-controller", Checks: "minority-contained",
-		Reason: "A cluster with a fixed map may refuse data for one full disk, because only a controller leaves that disk behind.",
+		Reason: "In a static cluster, the partitions of a faulty node may refuse data for that node's disk, because only a controller " +
+			"leaves a disk behind. No built-in scenario keeps such a disk full for long enough, but a scenario file can.",
 	})
 	MemoryAtLimit = simulator(Row{
 		Name: "memory-at-limit", Checks: "availability minority-contained",
@@ -251,7 +252,7 @@ var (
 	LowVolume = simulator(Row{
 		Name: "low-volume", Checks: "minority-contained",
 		Reason: "A full disk is left behind only if the other replicas have ample space. A write may therefore be refused while a " +
-			"healthy replica needs more than 60% of its volume for its snapshots alone.",
+			"healthy replica needs more than 65% of its volume for its snapshots alone.",
 		Manual: "operations.md#full-disk",
 	})
 	InterruptedRound = simulator(Row{
@@ -352,8 +353,8 @@ var (
 	})
 	FailedSnapshot = simulator(Row{
 		Name: "failed-snapshot", Checks: "logs-are-compacted",
-		Reason: "The log may grow by one more threshold for each failed file operation of its disk, and by one for a snapshot that gave " +
-			"way to a fetch.",
+		Reason: "A failed snapshot is repeated only when the log has grown again. On a disk whose file operations have failed, the log " +
+			"may therefore be longer by one threshold for each failure, and by one more for the entries that crossed them.",
 	})
 	UnrecordedSnapshot = simulator(Row{
 		Name: "unrecorded-snapshot", Checks: "status-is-true logs-are-compacted",
