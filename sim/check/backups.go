@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/collection"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A Backup is compared with the model's state at the backup's cut, the timestamp at which it was taken. In the model, a
@@ -100,11 +101,11 @@ func (b *Backup) compare() {
 // because a lock keeps an expired key in the model, and Redis drops expired keys when it loads a file.
 func (b *Backup) comparable(c cell) cell {
 	c = c.withoutFieldsBefore(span{b.expired, b.expired})
-	if !c.present() || (c.expires() && c.expiry.to < b.expired) {
+	if !c.present() || b.check.Exemptions.Excuses(exempt.BackupContents, c.expires() && c.expiry.to < b.expired) {
 		return cell{}
 	}
 	elements := slices.Clone(c.elements)
-	if c.kind == sketchKey { // the members of a HyperLogLog cannot be read back
+	if b.check.Exemptions.Excuses(exempt.BackupContents, c.kind == sketchKey) { // the members of a HyperLogLog cannot be read back
 		elements = nil
 	}
 	if c.kind != listKey && c.kind != streamKey {

@@ -44,8 +44,6 @@ const (
 	// maxStampAhead is how far stamps may run ahead of the true time. Clocks drift, they may jump a little while their
 	// nodes are down, and each election adds a gap.
 	maxStampAhead = raft.Stamp(7 * 24 * time.Hour)
-	// anyStamp is an epoch so late that no stamp counts as too far ahead.
-	anyStamp raft.Stamp = 1 << 62
 )
 
 // checkStamp checks that stamps ascend, with a gap at each new leader. It also checks that stamps do not immediately
@@ -61,18 +59,27 @@ func (c *Consensus) checkStamp(g *group, before committedEntry, e raft.Entry) {
 	if c.Clock == nil {
 		return
 	}
-	now := raft.Stamp(c.now())
-	if e.Index == 1 {
-		ahead := func(n Node) bool { return c.Clock(n) > c.Epoch+now+maxStampAhead }
-		if quorum(g.configurations[0].configuration, ahead) {
-			c.Exemptions.Note(exempt.TrustedWrongClocks)
-			c.Epoch = anyStamp // most clocks were wrong from the start, so no replica could know the true time
-		}
+	limit := c.Epoch + raft.Stamp(c.now()) + maxStampAhead
+	if e.Index == 1 && quorum(g.configurations[0].configuration, func(n Node) bool { return c.Clock(n) > limit }) {
+		c.beganWrong = true // no replica could know the true time
 	}
-	if e.Stamp > c.Epoch+now+maxStampAhead && !c.Exemptions.Excuses(exempt.TrustedWrongClocks, c.now() >= clockDistrust) {
+	if e.Stamp <= limit {
+		return
+	}
+	mayTrust := c.beganWrong || c.now() >= clockDistrust
+	if !c.Exemptions.Excuses(exempt.TrustedWrongClocks, mayTrust && c.hasMajorityShown(e.Stamp-maxStampAhead)) {
 		c.violate(StampsKeepTime, g, "the timestamp of index %d is %v ahead of the true time",
-			e.Index, time.Duration(e.Stamp-c.Epoch-now))
+			e.Index, time.Duration(e.Stamp-c.Epoch)-c.now())
 	}
+}
+
+// hasMajorityShown reports whether the clocks of a majority of any group have reached a time. Clients carry timestamps from
+// that group to the others.
+func (c *Consensus) hasMajorityShown(at raft.Stamp) bool {
+	hasShown := func(l loggedConfiguration) bool {
+		return majority(l.configuration.Voters, func(n Node) bool { return c.Clock(n) >= at })
+	}
+	return slices.ContainsFunc(c.Groups(), func(id Group) bool { return slices.ContainsFunc(c.groups[id].configurations, hasShown) })
 }
 
 func (c *Consensus) commitConfiguration(g *group, n Node, e raft.Entry) {

@@ -20,7 +20,7 @@ type Consensus struct {
 	// AppliesBeforeSync allows a replica to apply an entry that is durable only on other disks, as the Raft paper does.
 	// It disables [DurableApplied].
 	AppliesBeforeSync bool
-	// Clock returns a node's wall clock. If it is nil, [StampsKeepTime] is not checked.
+	// Clock returns the latest time that a node's wall clock has shown. If it is nil, [StampsKeepTime] is not checked.
 	Clock func(Node) raft.Stamp
 	// Epoch is the true wall-clock time at the start of the run.
 	Epoch raft.Stamp
@@ -32,6 +32,8 @@ type Consensus struct {
 	groups  map[Group]*group
 	wiped   map[Node]bool
 	damaged map[Node]bool // nodes whose disk the harness has ever damaged
+	// beganWrong says that most clocks of some group were far ahead at its first entry.
+	beganWrong bool
 }
 
 // NewConsensus returns a Consensus without any groups. The function now returns the simulated time, and report receives

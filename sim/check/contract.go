@@ -27,15 +27,13 @@ type Contract struct {
 	// Exemptions, unless nil, records what the checks have excused.
 	Exemptions *exempt.Tally
 
-	now      func() time.Duration
-	report   func(Violation)
-	clients  map[Client]*clientState
-	commands map[commandID]*command
-	sessions map[session]uint64   // the serial up to which each session's client has acknowledged replies
-	newest   map[Group]raft.Index // the newest entry that any node has applied
-	uploads  map[session]*upload
-	// abandoned has the last entry that was entitled to discard the replies of a session.
-	abandoned map[session]raft.Index
+	now       func() time.Duration
+	report    func(Violation)
+	clients   map[Client]*clientState
+	commands  map[commandID]*command
+	sessions  map[session]uint64   // the serial up to which each session's client has acknowledged replies
+	newest    map[Group]raft.Index // the newest entry that any node has applied
+	uploads   map[session]*upload
 	chosenIDs map[uint64]uint64 // see SessionRenamed
 	eviction  eviction.Setting  // see evictions.go
 	evictions int               // the keys that committed entries have evicted
@@ -132,7 +130,7 @@ func NewContract(now func() time.Duration, report func(Violation)) *Contract {
 	return &Contract{
 		now: now, report: report, commands: map[commandID]*command{}, sessions: map[session]uint64{},
 		clients: map[Client]*clientState{}, newest: map[Group]raft.Index{}, uploads: map[session]*upload{},
-		abandoned: map[session]raft.Index{}, chosenIDs: map[uint64]uint64{},
+		chosenIDs: map[uint64]uint64{},
 	}
 }
 
@@ -233,7 +231,6 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 		return
 	}
 	if run.Session.ID == 0 {
-		c.noteAbandoned(g, e)
 		c.replay(g, e, run.Ops, answer)
 		return
 	}
@@ -278,7 +275,7 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 			c.violate(ExactlyOnce, g, "command %v was answered as a duplicate at index %d, but it had never run", id, e.Index)
 		}
 		mayPop := slices.ContainsFunc(run.Ops, func(op store.Op) bool { return op.Kind == store.Do || op.IsScript() })
-		if mayPop && !c.Exemptions.Excuses(exempt.AbandonedReply, cmd.index <= c.abandoned[id.session]) {
+		if mayPop {
 			c.violate(ExactlyOnce, g, "the reply to command %v was discarded at index %d, although it may contain popped elements", id, e.Index)
 		}
 		cmd.forgotten = true
@@ -306,15 +303,6 @@ func withoutRules(ops []store.Op) []store.Op {
 		ops[i].Rules = ""
 	}
 	return ops
-}
-
-// noteAbandoned records the sessions whose replies an entry discards after they have been idle for the documented time.
-func (c *Contract) noteAbandoned(g Group, e raft.Entry) {
-	for a := range store.AbandonedIn(e.Data) {
-		if time.Duration(uint64(e.Stamp)-a.Used) >= store.AbandonedRepliesTime {
-			c.abandoned[c.sessionOf(g, a.ID, a.Born)] = e.Index
-		}
-	}
 }
 
 // replay passes a valid command on to [Sequential].
@@ -502,7 +490,8 @@ func (o *Operation) mustHaveRun(results []store.Result) {
 	o.client.newestStamp = max(o.client.newestStamp, ran.stamp)
 	if c.Sequential != nil && c.Sequential.KeysMove {
 		c.Sequential.WriteAcknowledged(o.client.client, o.ops, ran.stamp)
-	} else if c.Sequential != nil {
+	}
+	if c.Sequential != nil {
 		// A script may end before it uses its keys in other partitions. It then runs without a round, and writes nothing there.
 		written := []Group{group}
 		if ran.ops != nil {

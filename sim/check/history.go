@@ -22,6 +22,8 @@ type History struct {
 	// ClockError, unless zero, is how far the clock that expires keys may differ from simulated time. If it is zero, a
 	// key with a TTL may expire at any moment.
 	ClockError time.Duration
+	// WallClocks, unless nil, widens ClockError while the servers' clocks are wrong.
+	WallClocks WallClocks
 	// LimitedMemory says that writes may be refused for lack of memory.
 	LimitedMemory bool
 	// LimitedDisk says that writes may be refused with [store.DiskFull].
@@ -36,11 +38,24 @@ type History struct {
 	// Exemptions, unless nil, records what the check has excused.
 	Exemptions *exempt.Tally
 
-	layout    ring.Layout // zero until keys have moved
-	layouts   []layoutChange
-	calls     []*call
-	clock     int64
-	processes int // how many process numbers have been assigned
+	layout     ring.Layout // zero until keys have moved
+	layouts    []layoutChange
+	calls      []*call
+	clock      int64
+	unsureUpTo uint64 // see Process.WatchedInexactly
+	processes  int    // how many process numbers have been assigned
+}
+
+// WallClocks returns the earliest and the latest time by which a server may expire keys during a period. All times count
+// from the start of the run.
+type WallClocks func(from, to time.Duration) (earliest, latest time.Duration)
+
+// during returns the times by which a server may expire keys during a period, if each clock may be off by a further margin.
+func (w WallClocks) during(from, to, margin time.Duration) span {
+	if w != nil {
+		from, to = w(from, to)
+	}
+	return span{max(from, -never) - margin, min(to, never) + margin}
 }
 
 // A call is a list of operations that take effect atomically. An unanswered call may take effect at any later time, or
@@ -88,6 +103,7 @@ func (p *Process) Invoke(now time.Duration, ops ...store.Op) {
 	h := p.history
 	p.open = &call{process: p.number, ops: ops, called: h.tick(now), mayRefuse: h.LimitedMemory, mayBeFull: h.LimitedDisk,
 		spans: spans(ops, cmp.Or(h.layout, ring.Layout{Count: h.Partitions})), keysMove: h.KeysMove, exact: h.ExactWatches}
+	p.open.exact = p.open.exact && !slices.ContainsFunc(ops, h.wasWatchedInexactly)
 	h.calls = append(h.calls, p.open)
 }
 
@@ -112,11 +128,24 @@ func (p *Process) MayRunInRound() { p.open.inRound = true }
 // Answer notes that the running call was answered, with a result for each operation.
 func (p *Process) Answer(now time.Duration, results ...store.Result) {
 	p.open.returned, p.open.results = p.history.tick(now), results
+	for i, result := range results[:min(len(results), len(p.open.ops))] { // the search also tries orders that it rejects
+		p.history.Exemptions.Excuses(exempt.UnsureWatch, result.Code == store.Mismatch && p.open.mayBeUnsure(&p.open.ops[i]))
+	}
 	p.open = nil
 }
 
 // Watched records that the running call is a WATCH that is about to be answered from the state at the given stamp.
 func (p *Process) Watched(stamp uint64) { p.open.watchedAt = stamp }
+
+// WatchedInexactly is [Process.Watched] for a store whose feature level may not remember all removals.
+func (p *Process) WatchedInexactly(stamp uint64) {
+	p.Watched(stamp)
+	p.history.unsureUpTo = max(p.history.unsureUpTo, stamp)
+}
+
+func (h *History) wasWatchedInexactly(op store.Op) bool {
+	return op.Kind == store.Require && op.Since != 0 && op.Since <= h.unsureUpTo
+}
 
 // Fail records that the running call had no effect and never will. If it does take effect, no order will explain a read
 // that sees it.
@@ -260,11 +289,33 @@ func (h *History) operations(clockError time.Duration) []porcupine.Operation {
 		list = append(list, o)
 	}
 	list = h.spreadOverDomains(list)
+	if h.WallClocks != nil && clockError != never {
+		h.followWallClocks(list)
+	}
 	listKeys(list)
 	if h.KeysMove {
-		return splitScans(list)
+		return h.splitScans(list)
 	}
 	return list
+}
+
+// followWallClocks gives each call the times that the clocks have shown. A key may also have expired while no call used it, so
+// the latest time covers everything since the previous call on its domain.
+func (h *History) followWallClocks(history []porcupine.Operation) {
+	for _, domain := range byDomain(history) {
+		for i, o := range domain {
+			var previous time.Duration
+			for _, before := range slices.Backward(domain[:i]) {
+				if before.Return < o.Call {
+					previous = time.Duration(before.Call)
+					break
+				}
+			}
+			c, end := o.Input.(*call), time.Duration(min(o.Return, h.clock)) // no call can observe a later effect
+			c.during.from = h.WallClocks.during(time.Duration(o.Call), end, h.ClockError).from
+			c.during.to = max(c.during.to, h.WallClocks.during(previous, end, h.ClockError).to)
+		}
+	}
 }
 
 // An UnexplainedAnswer is the reply at which the search for a linearization failed.

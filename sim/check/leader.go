@@ -331,38 +331,79 @@ func (p *Protocol) LeadershipHandedOver(n Node, kept int) {
 		return
 	}
 	delete(p.handedOver, n)
-	without, lookBack := p.withoutSuccessor(n), p.now()-cmp.Or(p.leaving[n], p.now())+recoveryElections*p.election
-	wasFaulty := p.faults > 0 || (p.faultEnded > 0 && p.now()-p.faultEnded <= lookBack)
-	if kept > without && !p.excuses(exempt.HandoverUnderFault, wasFaulty) && !p.excusesSlow(n, lookBack) {
+	p.noteChanges()
+	lookBack := p.now() - cmp.Or(p.leaving[n], p.now()) + recoveryElections*p.election
+	isRecent := func(at time.Duration) bool { return at > 0 && p.now()-at <= lookBack }
+	without, interrupted, changing := 0, 0, 0
+	for id := range p.consensus.groups { // any order: the results are counts
+		switch {
+		case !p.consensus.Configuration(id).Has(n) && p.find(id, n) == nil:
+		case !p.hasSuccessor(id, n):
+			without++
+		case p.hadNoTime(id, n):
+			interrupted++
+		case isRecent(p.changes[id].at):
+			changing++
+		}
+	}
+	switch {
+	case kept <= without:
+	case p.excuses(exempt.InterruptedHandover, kept <= without+interrupted):
+	case p.excuses(exempt.HandoverDuringChange, kept <= without+interrupted+changing):
+	case p.excuses(exempt.HandoverUnderFault, p.faults > 0 || isRecent(p.faultEnded)):
+	case p.excusesSlow(n, lookBack):
+	default:
 		p.report(Violation{
 			Check: LeaversHandOver, At: p.now(), About: About{Node: n},
 			Text: fmt.Sprintf("node %d is shutting down but still leads %d groups; only %d of its groups lack enough stable replicas to take over",
-				n, kept, without),
+				n, kept, without+interrupted+changing),
 		})
 	}
 }
 
-// withoutSuccessor counts the groups of n that, as far as n can know, no other node can take over in time. A node that
-// is itself shutting down would hand them back. The only member of a group may lead it without sending any message that
-// the checks see.
-func (p *Protocol) withoutSuccessor(n Node) (count int) {
+// A groupChange is what the last call of [Protocol.noteChanges] has seen of a group.
+type groupChange struct {
+	at             time.Duration // when the group was last changing, or zero
+	lasts          bool
+	configurations int
+	committed      raft.Index
+}
+
+// noteChanges records which groups are changing their members or repairing a replica. Such a change, or a fault, lasts for a
+// group until its running members have caught up.
+func (p *Protocol) noteChanges() {
+	for id, g := range p.consensus.groups { // any order: the iterations are independent
+		before, c := p.changes[id], p.consensus.Configuration(id)
+		isUnready := func(n Node) bool {
+			r, disk := p.find(id, n), g.images[n]
+			if r == nil || disk == nil || p.absent[n] {
+				return false
+			}
+			isPending := len(disk.configurations) > 0 && int(disk.configurations[len(disk.configurations)-1].index) > len(g.committed)
+			isBehind := (before.lasts || p.faults > 0) && disk.last() < before.committed
+			return isPending || isBehind || !r.canVote()
+		}
+		now := groupChange{at: before.at, configurations: len(g.configurations), committed: raft.Index(len(g.committed))}
+		now.lasts = now.configurations != max(before.configurations, 1) || !c.Settled() || slices.ContainsFunc(c.Members(), isUnready)
+		if now.lasts {
+			now.at = p.now()
+		}
+		p.changes[id] = now
+	}
+}
+
+// hasSuccessor reports whether, as far as n can know, another node can take over a group in time. A node that is itself
+// shutting down would hand it back. The only member of a group may lead it without sending any message that the checks see.
+func (p *Protocol) hasSuccessor(id Group, n Node) bool {
 	there := func(o Node) bool {
 		return o == n || (!p.absent[o] && p.now()-p.since[o] > recoveryElections*p.election)
 	}
-	for id := range p.consensus.groups { // any order: the result is a count or a sum
-		c := p.consensus.Configuration(id)
-		if !c.Has(n) && p.find(id, n) == nil {
-			continue
-		}
-		canLead := func(id raft.ID) bool {
-			_, leaves := p.leaving[Node(id)]
-			return Node(id) != n && there(Node(id)) && !leaves
-		}
-		if !quorum(c, there) || !slices.ContainsFunc(c.Voters, canLead) || p.excuses(exempt.InterruptedHandover, p.hadNoTime(id, n)) {
-			count++
-		}
+	canLead := func(o Node) bool {
+		_, leaves := p.leaving[o]
+		return o != n && there(o) && !leaves
 	}
-	return count
+	c := p.consensus.Configuration(id)
+	return quorum(c, there) && slices.ContainsFunc(c.Voters, canLead)
 }
 
 // hadNoTime reports whether n had no time to hand over a group, because it was elected only just before, or because its

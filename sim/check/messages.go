@@ -7,11 +7,15 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Messages checks what subscribers receive against the logs. It reads the messages from the commands and their results,
 // not from the feeds. Every published payload must be unique.
 type Messages struct {
+	// Exemptions, unless nil, records what the checks have excused.
+	Exemptions *exempt.Tally
+
 	now       func() time.Duration
 	report    func(Violation)
 	logs      map[Group][]*published
@@ -106,7 +110,8 @@ func (m *Messages) add(g Group, shard bool, channel, payload string) {
 // Counted checks the number of receivers that was returned to a publisher. Faults can make it too low, but never too
 // high.
 func (m *Messages) Counted(payload string, receivers int) {
-	if p := m.byPayload[payload]; p != nil && receivers > p.receivers {
+	p := m.byPayload[payload]
+	if p != nil && receivers != p.receivers && !m.Exemptions.Excuses(exempt.UncountedReceivers, receivers < p.receivers) {
 		m.violate(ReceiversCounted, "the publisher of %q was told of %d receivers, but %d have received it", payload, receivers, p.receivers)
 	}
 }

@@ -175,11 +175,14 @@ func (c *call) mayAbort(changed int) bool {
 	case by < 0 || by > changed || slices.ContainsFunc(c.results[by+1:], hasResult):
 		return false
 	case c.results[by].Code == store.Mismatch:
-		op := &c.ops[by]
-		mayBeUnsure := op.Version == 0 && op.Since != 0 && (!c.exact || op.DB != 0)
-		return by == changed || mayBeUnsure || c.versionMayRise(by)
+		return by == changed || c.mayBeUnsure(&c.ops[by]) || c.versionMayRise(by)
 	}
 	return c.mayBeRefusal(&c.results[by]) || undoneWith(&c.ops[by], c.results[by].Code)
+}
+
+// mayBeUnsure reports whether an operation requires that a key has stayed absent, and the store may not know that.
+func (c *call) mayBeUnsure(op *store.Op) bool {
+	return op.Version == 0 && op.Since != 0 && (!c.exact || op.DB != 0)
 }
 
 // mayBeRefusal reports whether a result may be a refusal because of a limit that the run has. A nil result is unknown.

@@ -13,7 +13,7 @@ import (
 // write, and a transaction that has watched it can fail. That needs a swap of its database and then a move of this very
 // key, and it happens once for each move.
 
-// A layoutChange is a layout, with the time on the history's clock at which it was committed.
+// A layoutChange is a layout, with the time on the history's clock at which it was committed, or with its stamp.
 type layoutChange struct {
 	at     int64
 	layout ring.Layout

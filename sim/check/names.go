@@ -156,10 +156,10 @@ const (
 const (
 	// ExpiryOnTime: keys expire no earlier or later than clock differences explain.
 	//
-	// Unless a clock is off by 20 s, the history has a linearization in which every key expires at a time that the servers'
-	// clocks permit, and in which PTTL predicts that time.
+	// The history has a linearization in which every key expires at a time that the servers' clocks permit, and in which PTTL
+	// predicts that time.
 	ExpiryOnTime = "keys-expire-on-time"
-	// ExpiredRemoved: unless a clock is off by 20 s, an idle partition removes its expired keys.
+	// ExpiredRemoved: unless a clock is off by 30 s, an idle partition removes its expired keys.
 	ExpiredRemoved = "expired-keys-are-removed"
 	// ExpiredStayAbsent: no read or write finds an expired key, even if the clocks go back before the key is removed.
 	ExpiredStayAbsent = "expired-keys-stay-absent"

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // WatchedPrefix is the prefix of the keys whose keyspace notifications are checked. Their events are derived from the
@@ -114,8 +115,8 @@ func (w *KeyWatcher) Missing() error {
 	}
 	slices.Sort(keys)
 	for _, key := range keys {
-		neverExpired := w.messages.flushed[key] && !w.messages.expired[key]
-		if owed := w.owed(key); len(owed) > 0 && (owed[0] != "expired" || !neverExpired) {
+		owed, mayNotHaveExpired := w.owed(key), w.messages.flushed[key] && !w.messages.expired[key]
+		if len(owed) > 0 && !w.messages.Exemptions.Excuses(exempt.FlushedDeadline, owed[0] == "expired" && mayNotHaveExpired) {
 			return fmt.Errorf("%s has not received %q of %q", w.name, owed, key)
 		}
 	}

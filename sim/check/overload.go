@@ -14,11 +14,12 @@ const maxRefusalElections = 5
 
 // refusals tracks a run of consecutive commands that a leader has refused.
 type refusals struct {
-	since, last  time.Duration
-	acknowledged raft.Index // the newest entry that a follower has acknowledged; a newer one restarts the count
-	snapshot     raft.Index // the newest snapshot of which another replica received a piece
-	piece        int        // the highest such piece
-	awaitsSpace  bool       // the replica's request for disk space is unanswered
+	since, last         time.Duration
+	heldSince, lastHeld time.Duration // like since and last, for [Protocol.CommandHeldBack]
+	acknowledged        raft.Index    // the newest entry that a follower has acknowledged; a newer one restarts the count
+	snapshot            raft.Index    // the newest snapshot of which another replica received a piece
+	piece               int           // the highest such piece
+	awaitsSpace         bool          // the replica's request for disk space is unanswered
 
 	freedAt time.Duration                   // when a piece last counted as progress
 	freeing map[snapshotWriter]writtenPiece // the last piece of each replica that counted as progress
@@ -84,6 +85,16 @@ func (p *Protocol) PieceDelivered(id Group, n Node, snapshot raft.Index, piece i
 	if snapshot > f.snapshot || (snapshot == f.snapshot && piece > f.piece) {
 		f.snapshot, f.piece, f.since = snapshot, piece, p.now()
 	}
+}
+
+// CommandHeldBack records that the leader n has refused a command for a full disk, a lock or a missing feature level.
+func (p *Protocol) CommandHeldBack(id Group, n Node) {
+	f, now := &p.replica(id, n).refusals, p.now()
+	if f.lastHeld == 0 || now-f.lastHeld > p.election {
+		f.heldSince = now
+	}
+	f.lastHeld = now
+	p.excuses(exempt.ExplainedRefusal, now-max(f.heldSince, f.since) > atMost(maxRefusalElections*p.election))
 }
 
 // CommandRefused records that the leader n asked a client to retry later, because it is overloaded or is about to hand

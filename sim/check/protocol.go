@@ -48,6 +48,7 @@ type Protocol struct {
 	handedOver   map[Node]time.Duration // when the node reported that its handover was complete
 	faults       int                    // the faults in force, under which a leader may find no successor
 	faultEnded   time.Duration          // when the last fault was lifted, or zero
+	changes      map[Group]groupChange
 }
 
 // A replica holds the observations of one replica since its node started. A time is zero if the event has not happened.
@@ -116,7 +117,7 @@ func NewProtocol(c *Consensus, election time.Duration) *Protocol {
 		replicas: map[Group][]*replica{}, leaderships: map[leadershipID]*leadership{}, reads: map[ReadID]time.Duration{},
 		absent: map[Node]bool{}, since: map[Node]time.Duration{}, fastestClock: map[Node]int{},
 		stuck: map[Node]bool{}, busyUntil: map[Node]time.Duration{}, clockFactor: map[Node]float64{},
-		handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{},
+		handedOver: map[Node]time.Duration{}, leaving: map[Node]time.Duration{}, changes: map[Group]groupChange{},
 	}
 }
 
@@ -198,6 +199,7 @@ func (p *Protocol) MessageSent(id Group, m raft.Message) {
 
 // Tick detects missed deadlines. It must be called at least twice per election timeout.
 func (p *Protocol) Tick() {
+	p.noteChanges()
 	for _, r := range p.order {
 		r.noteLogEnd(p.now())
 		switch {
@@ -293,7 +295,7 @@ func (p *Protocol) ClockDrifts(n Node, millionths int) {
 	p.fastestClock[n] = max(p.fastestClock[n], millionths)
 }
 
-// FaultInjected records any fault other than a process exit. Until [Protocol.FaultLifted], a node that stops may fail
+// FaultInjected records a fault of a server, other than the exit of its process. Until [Protocol.FaultLifted], a node that stops may fail
 // to find a successor.
 func (p *Protocol) FaultInjected() { p.faults++ }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Rounds holds the checks of two-phase commit across partitions. It follows the committed logs, so it finds a broken
@@ -272,6 +273,8 @@ func (r *Rounds) stepped(p *participant, e raft.Entry, ops []store.Op, results [
 	} else {
 		next.writesAll = next.move != keyMove{} // [Rounds.judgeMove] checks its effect
 	}
+	isUnknown := func(key location) bool { _, isKnown := next.after[key]; return !isKnown }
+	r.contract.Exemptions.Excuses(exempt.LargeStep, next.writesAll || len(locked) > maxLocations || slices.ContainsFunc(next.keys, isUnknown))
 	for _, key := range locked[:min(len(locked), maxLocations)] {
 		if p.answersReadOf(key) {
 			r.violate(LocksKept, p, e, "leaves a key readable that step %v has used\n%v", h.ID, key)

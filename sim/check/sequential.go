@@ -2,12 +2,13 @@ package check
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Sequential checks that all writes and all reads in sessions have one order over all partitions, in which each session
@@ -23,14 +24,18 @@ type Sequential struct {
 	// ClockError, unless zero, is how far the wall clock of a server may be from the true time. If it is zero,
 	// [ExpiryOnTime] is not checked.
 	ClockError time.Duration
+	// WallClocks, unless nil, widens ClockError while the servers' clocks are wrong.
+	WallClocks WallClocks
 	// Partitions is the initial number of partitions. It is needed only if calls span them.
 	Partitions int
 	// KeysMove says that the partition count may change.
 	KeysMove bool
 	// LevelOf returns the feature level of a partition's store. If it is nil, all stores have the newest level.
 	LevelOf func(Group) uint64
+	// Exemptions, unless nil, records what the check has excused.
+	Exemptions *exempt.Tally
 
-	layout        ring.Layout          // zero until keys have moved
+	layouts       []layoutChange
 	written       map[Client]keyStamps // like acknowledged, but by key; used if keys move
 	keys          keyHistories
 	aheadOfRounds []*SessionCall // reads at positions beyond the newest Decide
@@ -206,6 +211,7 @@ type SessionCall struct {
 	floor     raft.Stamp   // the lowest position that it may have
 	after     *SessionCall // the call at that position, or nil
 	demands   []demand
+	byKey     []demand     // the demands that remain if its keys move
 	committed []raft.Stamp // the newest entry of each group when the call began
 	changed   keyStamps    // the last change of each of its keys at that time; used if keys move
 	follows   []*SessionCall
@@ -228,7 +234,6 @@ func (s *Session) Begin(g Group, ops []store.Op) *SessionCall {
 	}
 	if q.KeysMove {
 		c.demandByKey()
-		return c
 	}
 	c.demands = s.demandsIn(c.groups[0])
 	for _, g := range c.groups {
@@ -293,6 +298,10 @@ func (c *SessionCall) read(results []store.Result, entries []raft.Stamp) {
 	if c.ops[0].Kind == store.Scan || slices.ContainsFunc(c.ops, usesAllPartitions) {
 		c.keys = q.domains[Domain(c.ops[0].Key)]
 	}
+	if q.KeysMove && q.Exemptions.Excuses(exempt.MovingKeys, hasMoved(c.keys, q.Partitions, q.layouts, int64(c.floor), math.MaxInt64)) {
+		c.demands = nil
+	}
+	c.demands = slices.Concat(c.demands, c.byKey)
 	for _, before := range c.follows {
 		if before.position > c.floor {
 			c.floor, c.after = before.position, before
@@ -366,7 +375,8 @@ func (c *SessionCall) explainedOnTime(state cells) bool {
 	if q.ClockError == 0 {
 		return c.explainedBy(state)
 	}
-	during := span{time.Duration(q.Epoch) + c.asked - q.ClockError, time.Duration(q.Epoch) + q.now() + q.ClockError}
+	during := q.WallClocks.during(c.asked, q.now(), q.ClockError)
+	during = span{time.Duration(q.Epoch) + during.from, time.Duration(q.Epoch) + during.to}
 	living := state
 	for i, key := range state {
 		if key.expires() && key.expiry.to < during.from {

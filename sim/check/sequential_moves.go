@@ -1,8 +1,8 @@
 package check
 
 import (
-	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -11,18 +11,19 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A key has one history, whichever partitions hold it. A move only changes which log's clock expires the key. A
-// session's position in a partition says nothing about the keys that arrive or leave, so freshness is checked per key.
+// A key has one history, whichever partitions hold it. A move only changes which log's clock expires the key. Until a
+// session has passed the move of a key, it may read that key in its former partition. Only the key's own changes then
+// determine how fresh that read must be.
 
 // placement returns the layout of the last move that was committed, or the first layout.
 func (q *Sequential) placement() ring.Layout {
-	return cmp.Or(q.layout, ring.Layout{Count: max(q.Partitions, 1)})
+	return layoutAt(q.Partitions, q.layouts, math.MaxInt64)
 }
 
 // move hands the keys that have left each partition to their new timelines. They are locked in both.
-func (q *Sequential) move(layout ring.Layout) {
+func (q *Sequential) move(stamp raft.Stamp, layout ring.Layout) {
 	sources := q.placement().Span()
-	q.layout = layout
+	q.layouts = append(q.layouts, layoutChange{int64(stamp), layout})
 	for p := range sources {
 		source := q.partition(groupOfPartition(p))
 		source.names = slices.DeleteFunc(source.names, func(name string) bool {
@@ -97,7 +98,13 @@ func (c *SessionCall) demandByKey() {
 		synced, written = max(synced, s.syncedKeys[name]), max(written, q.written[s.options.Pool][name])
 		recent = max(recent, q.keys.changeBefore(name, q.now()-s.options.MaxStaleness))
 	}
-	c.demands = s.demands(synced, written, recent)
+	c.byKey = s.demands(synced, written, recent)
+	if names := q.domains[Domain(c.ops[0].Key)]; c.ops[0].Kind == store.Scan && len(names) > 0 {
+		c.groups = nil // the scan goes to all partitions, but shows only these
+		for _, p := range partitionsOf(keysOfCells(names), q.placement()) {
+			c.groups = append(c.groups, groupOfPartition(p))
+		}
+	}
 }
 
 // demands returns the demands for the stamps of the last Sync, the pool's writes and the bound on staleness.

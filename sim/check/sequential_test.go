@@ -211,6 +211,14 @@ func TestSequentialChecksCanFail(t *testing.T) {
 			}
 			readSet(s.NewSession("a session", check.SessionOptions{Pool: 1}), "x", "")
 		}},
+		{"a pool, while other keys may move", check.PoolsReadTheirWrites, func(s *sequentialTest, wrong bool) {
+			s.KeysMove = true
+			s.commit(10, "SADD x a")
+			s.commit(20, "SADD x2 b")
+			s.Acknowledged(1, 'x', 20)
+			s.WriteAcknowledged(1, commandOps("SADD x2 b"), 20)
+			readSet(s.NewSession("a session", check.SessionOptions{Pool: 1}), "x", either(wrong, "", "a"))
+		}},
 		{"MaxStaleness", check.StalenessBounded, func(s *sequentialTest, wrong bool) {
 			s.commit(10, "SADD x a")
 			s.now = earlier(!wrong, time.Second+1)

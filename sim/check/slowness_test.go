@@ -128,3 +128,45 @@ func TestLimitsOfExemptions(t *testing.T) {
 		}
 	}
 }
+
+func TestHandoverIsExcusedOnlyWhileAReplicaIsRepaired(t *testing.T) {
+	for _, c := range []struct {
+		repairedFor time.Duration // zero leaves the replica damaged
+		fails       bool
+	}{{0, false}, {3 * time.Second, false}, {10 * time.Second, true}} {
+		d := newProtocolTest()
+		d.get(heartbeat)
+		d.disks.JournalRewritten(1, 2, raft.State{Damaged: true})
+		d.wait(20 * time.Second)
+		if c.repairedFor > 0 {
+			d.disks.JournalRewritten(1, 2, raft.State{})
+			d.wait(c.repairedFor)
+		}
+		d.LeadershipHandedOver(1, 1)
+		if d.hasFailed(check.LeaversHandOver) != c.fails {
+			t.Errorf("%v after the repair: found %v", c.repairedFor, d.found)
+		}
+	}
+}
+
+func TestStampsFollowOnlyAMajorityOfClocks(t *testing.T) {
+	const epoch, years = 1 << 60, 1 << 56
+	for wrongClocks := range check.Node(3) {
+		d := newProtocolTest() // a minute has passed
+		d.disks.Epoch = epoch
+		d.disks.Clock = func(n check.Node) raft.Stamp {
+			if n <= wrongClocks {
+				return epoch + years
+			}
+			return epoch
+		}
+		e := entry(1, 5, "a")
+		e.Stamp = epoch + years
+		d.save(1, vote(5, 1), e)
+		d.save(2, vote(5, 1), e)
+		d.disks.Applied(1, 1, e, 1)
+		if d.hasFailed(check.StampsKeepTime) != (wrongClocks < 2) {
+			t.Errorf("with %d wrong clocks: found %v", wrongClocks, d.found)
+		}
+	}
+}

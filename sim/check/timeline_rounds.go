@@ -81,7 +81,7 @@ func (q *Sequential) RoundDecided(e raft.Entry, d store.Decision, calls []Decide
 	}
 	round := &q.partition(groupOfPartition(d.Steps[0].Partition)).round
 	if round.move != (keyMove{}) {
-		q.move(round.move.layout)
+		q.move(e.Stamp, round.move.layout)
 	}
 	at := time.Duration(round.step.Time) * time.Millisecond
 	for _, c := range calls {

@@ -230,8 +230,8 @@ func (r *run) slowCalls() *exempt.Row {
 		return exempt.LatePackets
 	case len(p.Machines) > 0 || slices.ContainsFunc(r.currentAbsences(), isSlow):
 		return exempt.SlowLeader
-	case r.isThrottled():
-		return exempt.SmallLimits
+	case p.Volume() > 0:
+		return exempt.SmallVolumes
 	}
 	return nil
 }
@@ -307,7 +307,8 @@ func (t *thread) noteOutcome(e *operation, c *router.Call) {
 	case e.blocks || e.cancelled:
 	case c.Err == nil || failedWith(c, router.Invalid) || wasDenied(c) || t.mayEndWithDeniedWrite(e):
 		t.wait.served()
-	case !t.wait.guaranteed() || t.wait.since <= period.from+serviceLimit || period.usual == serviceLimit:
+	case !t.wait.guaranteed() || t.wait.since <= period.from+serviceLimit:
+	case t.wait.exemptions.Excuses(exempt.SlowLeader, period.usual == serviceLimit):
 	case period.slow != nil:
 		t.wait.exemptions.Note(period.slow)
 	default:

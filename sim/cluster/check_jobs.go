@@ -100,7 +100,7 @@ func (j *observedJob) forget() {
 // pushInSlices makes the leader answer other requests between the slices of a transaction that pushes. The push must
 // still wait for its pop.
 func (d *drill) pushInSlices() {
-	if d.run.plan.Limits.Slice == 0 {
+	if d.lacks(d.run.plan.Limits.Slice == 0) {
 		return
 	}
 	waiter, leader := d.wait(1, "BLPOP $a 0"), d.leader()

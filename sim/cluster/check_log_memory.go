@@ -31,11 +31,11 @@ func (r *run) watchLogMemory() {
 			r.failf(check.LogsWithinShare, "node %v keeps %d bytes of durable long entries of group %d in memory; all its logs may use %d bytes",
 				e.Node, report.Long, report.Group, share)
 		}
-		replaceable, state := 0, 0
+		replaceable := 0
 		for _, m := range reports[e.Node] { // any order: a sum
-			replaceable, state = replaceable+m.Replaceable, state+m.State
+			replaceable += m.Replaceable
 		}
-		if replaceable > 4*share && !r.excuses(exempt.LargeStores, replaceable <= state/10) {
+		if replaceable > 4*share {
 			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes", e.Node, replaceable, share)
 		}
 	})

@@ -94,7 +94,7 @@ func (r *run) watchMinorities() {
 		if r.monitor.healed {
 			return
 		}
-		if len(r.lastingMinority(r.world.Now()).servers) > 0 && r.allPartitionsHave(store.Level) {
+		if len(r.lastingMinority(r.world.Now()).servers) > 0 && !r.excuses(exempt.BelowFeatureLevel, !r.allPartitionsHave(store.Level)) {
 			for p := range r.partitions() {
 				r.writeBesideMinority(chance, p)
 			}
@@ -115,11 +115,10 @@ func (r *run) writeBesideMinority(chance *sim.Stream, partition int) {
 			needed = append(needed, p, 0) // partition 0 decides the round
 		}
 	}
-	call.Timeout = r.containTimeout()
+	call.Timeout = containTimeout
 	call.Done = func(c *router.Call) {
 		r.service.calls--
 		if c.Err == nil && outcomeOf(c.Results) == store.OK {
-			r.excuses(exempt.SlowHealthyNodes, r.world.Now()-began > containTimeout)
 			return
 		}
 		if m := r.lastingMinority(began); len(m.servers) > 0 && !r.wouldFailWithout(m, needed, c, began) {
@@ -129,14 +128,6 @@ func (r *run) writeBesideMinority(chance *sim.Stream, partition int) {
 	}
 	r.service.calls++
 	r.submitAnywhere(chance, call)
-}
-
-// containTimeout returns how long a write may take, given the conditions that also slow the healthy servers.
-func (r *run) containTimeout() time.Duration {
-	if p := &r.plan; p.Network.Loss+p.Network.Tail > 0 || len(p.Machines)+len(p.SlowLinks) > 0 {
-		return longestTimeout
-	}
-	return min(max(containTimeout, steadyRoundTrips*r.roundTrip()), longestTimeout)
 }
 
 // wouldFailWithout reports whether a call that needs some partitions might also have failed if the minority were dead.
@@ -151,7 +142,7 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call, beg
 		})
 		lacksMemory := c.Err == nil && outcomeOf(c.Results) == store.OutOfMemory
 		switch {
-		case 2*len(working) <= len(r.groupMap().Owners[p]),
+		case r.excuses(exempt.AbsenceNeedsMajority, 2*len(working) <= len(r.groupMap().Owners[p])),
 			r.excuses(exempt.MemoryAtLimit, lacksMemory && slices.ContainsFunc(healthy, wasFull)),
 			r.excuses(exempt.FullVolume, slices.ContainsFunc(healthy, r.mayBeFull)),
 			r.excuses(exempt.LowVolume, refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow)),

@@ -88,7 +88,7 @@ func (r *run) readSnapshotsOffline(n actors.NodeID, s journal.GroupState, files 
 	want, damaged := s.State.Snapshot, r.disksHit.damaged[n]
 	isWanted := func(file string) bool {
 		found, err := snapshot.ReadFile(r.disks[n].Offline(), file, func([]byte) error { return nil })
-		if err != nil && !r.excuses(exempt.DamagedFile, damaged && errors.Is(err, actors.ErrCorrupt)) {
+		if err != nil && !r.excuses(exempt.DamagedFile, r.disksHit.corrupt[diskFile{n, file}] && errors.Is(err, actors.ErrCorrupt)) {
 			r.failf(check.Recovery, "cannot read %s of node %v offline: %v", file, n, err)
 		}
 		return err == nil && found.Index == want.Index && found.Term == want.Term && found.Stamp == want.Stamp

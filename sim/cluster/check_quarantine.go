@@ -10,7 +10,6 @@ import (
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
@@ -31,7 +30,6 @@ type quarantine struct {
 	started   bool                     // its replicas have answered
 	met       map[actors.NodeID]uint64 // the run IDs of other nodes that it knows, according to its heartbeats
 	contacted bool
-	late      int    // rounds of reads that it has answered since it was contacted
 	round     uint64 // the current round of reads, which is also the ID of its requests
 	judged    uint64 // answers up to this round do not count
 }
@@ -83,7 +81,7 @@ func (q *quarantine) observe(e *sim.Event) {
 	}
 	switch e.Kind {
 	case sim.Restarted:
-		q.started, q.contacted, q.late = false, q.recorded, 0
+		q.started, q.contacted = false, q.recorded
 		clear(q.met)
 	case sim.Halted:
 		if text := e.Err.Error(); !q.recorded && strings.Contains(text, "older copy") && !strings.Contains(text, "has not recorded") {
@@ -103,8 +101,7 @@ func (q *quarantine) observe(e *sim.Event) {
 	}
 }
 
-// sent checks the answers to reads. One round of reads may still be answered after the contact, because the news takes
-// time to pass through the server's actors.
+// sent checks the answers to reads. Reads that were sent after the contact must not succeed.
 func (q *quarantine) sent(e *sim.Event) {
 	switch m := e.Message.(type) {
 	case node.Heartbeat:
@@ -114,12 +111,9 @@ func (q *quarantine) sent(e *sim.Event) {
 		if e.To != (actors.Ref{}) || m.Outcome != message.Done || !q.contacted || m.ID <= q.judged {
 			return
 		}
-		q.judged, q.late = q.round, q.late+1
-		q.run.excuses(exempt.ReadAtOldCopy, q.late == 1)
-		if q.late == 2 {
-			q.run.monitor.fail(check.OutdatedSilent, check.Node(q.node),
-				fmt.Sprintf("node %v served reads from an old copy of its disk after it was contacted by a node that knew its newer state", q.node))
-		}
+		q.judged = q.round
+		q.run.monitor.fail(check.OutdatedSilent, check.Node(q.node),
+			fmt.Sprintf("node %v served reads from an old copy of its disk after it was contacted by a node that knew its newer state", q.node))
 	}
 }
 

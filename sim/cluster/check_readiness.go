@@ -174,12 +174,10 @@ func (p *probes) checkDirectoryIntact(n actors.NodeID, process *probed) {
 }
 
 // checkCaughtUp checks the replicas of a server that has just become ready. It skips replicas that are being added or
-// removed, unless they voted when the process began and still do, and replicas whose leader has been deposed without
-// knowing it.
+// removed, unless they voted when the process began and still do.
 func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 	consensus, m := p.run.monitor.consensus, p.run.newestMap()
 	for g := range m.Partitions() {
-		s, _ := process.status.Replica(g)
 		held := consensus.Replica(groupAt(g), check.Node(n))
 		_, moves := process.m.Move(g)
 		stays := m.Owns(ring.NodeID(n), g) && process.m.Owns(ring.NodeID(n), g) && !moves
@@ -188,9 +186,8 @@ func (p *probes) checkCaughtUp(n actors.NodeID, process *probed) {
 		}
 		votes := process.voted[g] && consensus.Configuration(groupAt(g)).Votes(raft.ID(n))
 		mustCatchUp := stays || (moves && votes) // see [exempt.MovingReplica]
-		hasCurrentLeader := s.Raft.Vote.Term == consensus.NewestTerm(groupAt(g))
 		isBehind := len(m.Owners[g]) > 1 && int(held.Last) < process.committed[g]
-		if isBehind && mustCatchUp && !p.run.excuses(exempt.DeposedLeader, !hasCurrentLeader) {
+		if isBehind && mustCatchUp {
 			p.run.fail(check.ReadyMeansSafe, fmt.Sprintf("node %v reported ready while its log of %v ended at %d, but %d entries were committed when it started",
 				n, groupAt(g), held.Last, process.committed[g]))
 		}

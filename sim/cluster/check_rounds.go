@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -21,7 +22,10 @@ func (r *run) watchRounds() {
 	r.monitor.rounds = check.NewRounds(r.monitor.contract, r.places.Partitions(), func(partition int) check.Store {
 		return r.withFirstLevel(newMachine(r.plan), partition).(check.Store)
 	})
-	r.monitor.rounds.Moved = r.history.Moved
+	r.monitor.rounds.Moved = func(l ring.Layout) {
+		r.history.Moved(l)
+		r.pushes.layouts = append(r.pushes.layouts, committedLayout{l, r.world.Now()})
+	}
 	r.world.Observe(sim.KindsOf(sim.Marked), func(e *sim.Event) {
 		if e.Text == markCoordinatorBug {
 			r.monitor.fail(check.NoPanic, check.Node(e.Node), "a command or script panicked in the coordinator")

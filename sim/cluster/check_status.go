@@ -38,7 +38,8 @@ func (r *run) checkJournals() {
 // checkJournal checks how much the journal of a server has grown, and what it cannot drop.
 func (r *run) checkJournal(n actors.NodeID) {
 	generation := r.settings().GenerationBytes
-	if live := r.liveBytes(check.Node(n)); live > maxLiveGenerations*generation {
+	live, withoutLargest := r.liveBytes(check.Node(n))
+	if limit := maxLiveGenerations * generation; live > limit && !r.excuses(exempt.LargestEntry, withoutLargest <= limit) {
 		r.failf(check.JournalsCompacted, "node %v has %d bytes of entries that no snapshot covers; the journal generation size is %d",
 			n, live, generation)
 	}
@@ -77,20 +78,19 @@ func (r *run) keepsEntriesForArchive(n actors.NodeID) bool {
 }
 
 // liveBytes returns the size of the entries in a server's journal that no snapshot covers. A group may keep as many
-// bytes as its snapshot has. The largest entry of each group does not count. When it was appended, the journal may have
-// asked for snapshots, which cover only what was applied by then, and it asks again only after growing by the same
-// amount.
-func (r *run) liveBytes(n check.Node) (bytes int) {
+// bytes as its snapshot has. The second result leaves out the largest entry of each group.
+func (r *run) liveBytes(n check.Node) (bytes, withoutLargest int) {
 	for p := range r.groups() {
 		f := r.monitor.consensus.Replica(groupAt(p), n)
 		largest := 0
 		for i := f.Snapshot + 1; i <= f.Last; i++ {
 			largest = max(largest, r.monitor.consensus.LogBytes(groupAt(p), i, i))
 		}
-		logBytes := r.monitor.consensus.LogBytes(groupAt(p), f.Snapshot+1, f.Last) - largest
-		bytes += max(logBytes-r.snapshotBytes(actors.NodeID(n), groupAt(p), raft.Index(f.Snapshot)), 0)
+		logBytes := r.monitor.consensus.LogBytes(groupAt(p), f.Snapshot+1, f.Last)
+		excess := logBytes - r.snapshotBytes(actors.NodeID(n), groupAt(p), raft.Index(f.Snapshot))
+		bytes, withoutLargest = bytes+max(excess, 0), withoutLargest+max(excess-largest, 0)
 	}
-	return bytes
+	return bytes, withoutLargest
 }
 
 // growth returns how many bytes of a generation were copied from the previous generation, and how many were appended

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/network"
 )
 
@@ -24,7 +25,7 @@ func (r *run) checkLinkReports() {
 		_, member := m.Member(ring.NodeID(n))
 		return !member || !r.world.Up(n)
 	})
-	if r.plan.Drill != "" || len(up) < 2 || !chance.Chance(linkReportChance) {
+	if len(up) < 2 || r.excuses(exempt.SampledDrill, r.plan.Drill != "" || !chance.Chance(linkReportChance)) {
 		return
 	}
 	i := chance.IntN(len(up))

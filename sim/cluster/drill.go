@@ -52,7 +52,7 @@ func (r *run) runsDrills() bool {
 
 // runsClockDrills is [run.runsDrills] for the drills that also need exact wall clocks.
 func (r *run) runsClockDrills() bool {
-	return r.runsDrills() && !r.excuses(exempt.DrillNeedsExactTimes, r.clockError() != time.Millisecond)
+	return r.runsDrills() && !r.excuses(exempt.DrillNeedsExactTimes, r.clockError() != storeTick)
 }
 
 // lacks returns missing, which says that the cluster lacks something without which the drill is skipped.
@@ -134,6 +134,15 @@ func (d *drill) expect(ok bool, rule, format string, args ...any) {
 	}
 }
 
+// expectWithin is [drill.expect] for something that must happen within a limit. An election or a slow sync may only delay it.
+func (d *drill) expectWithin(limit time.Duration, happened func() bool, rule, missing string) {
+	if d.ended || happened() || (limit > 0 && d.run.waitFor(happened, limit)) {
+		return
+	}
+	d.require(d.run.waitFor(happened, healLimit), rule, "%s within %v", missing, limit+healLimit)
+	d.expect(false, rule, "%s within %v", missing, limit)
+}
+
 // op parses a Redis command into an operation. A word that begins with $ is a key of the drill.
 func (d *drill) op(command string) store.Op {
 	words := bytes.Fields([]byte(command))
@@ -177,6 +186,9 @@ func (d *drill) await(q *request) []store.Result {
 	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
 	if q.done && outcomeUnknown(&q.Call) && d.run.excuses(exempt.SessionAtClockJump, d.hasWrongMajority()) {
 		d.ended = true
+	}
+	if q.Timeout >= healLimit { // long enough for any election
+		d.require(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	}
 	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	if len(q.Results) == 0 {

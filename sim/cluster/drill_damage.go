@@ -158,7 +158,7 @@ func (d *drill) copyDamage(victim actors.NodeID, followers []actors.NodeID, rest
 func (d *drill) drainSound(n actors.NodeID) {
 	const longerThanAnyWait = 45 * time.Second
 	r := d.run
-	if len(r.newestMap().Members) <= len(r.newestMap().OwnersOf(d.partition)) {
+	if d.lacks(len(r.newestMap().Members) <= len(r.newestMap().OwnersOf(d.partition))) {
 		return
 	}
 	voters := append(d.followers(), d.leader())

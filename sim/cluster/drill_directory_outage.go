@@ -12,7 +12,7 @@ import (
 // checkWithoutDirectory stops a majority of the directory group in a settled cluster, provided that some partition
 // keeps its own majority. That partition must keep accepting writes. A quarter of the plans do this.
 func (r *run) checkWithoutDirectory() {
-	if !r.plan.Seed.Stream("outage").Chance(0.25) || len(r.violations) > 0 {
+	if len(r.violations) > 0 || r.excuses(exempt.SampledDrill, !r.plan.Seed.Stream("outage").Chance(0.25)) {
 		return
 	}
 	if r.excuses(exempt.DrillLacksPrecondition, !r.whole() || len(r.fleet.lost) > 0) {

@@ -69,11 +69,11 @@ func (d *drill) stored() int64 { return int64(d.run.monitor.newest[d.group()].Su
 // shiftClocks moves the wall clocks of nodes until the function that it returns is called, or the drill ends.
 func (d *drill) shiftClocks(by time.Duration, nodes ...actors.NodeID) (undo func()) {
 	for _, n := range nodes {
-		d.run.world.Clock(n).ShiftWall(by)
+		d.run.shiftWall(n, by)
 	}
 	undo = func() {
 		for _, n := range nodes {
-			d.run.world.Clock(n).ShiftWall(-by)
+			d.run.shiftWall(n, -by)
 		}
 		nodes = nil
 	}
@@ -95,7 +95,7 @@ func (d *drill) readWhenDue() {
 	} {
 		d.putExpiring(1, shortTTL)
 		d.sleep(shortTTL + 2*time.Millisecond)
-		d.expect(c.misses(d.do(c.read)[0]), check.ExpiryOnTime, "%v found an expired key", c.read)
+		d.require(c.misses(d.do(c.read)[0]), check.ExpiryOnTime, "%v found an expired key", c.read)
 	}
 }
 
@@ -137,6 +137,9 @@ func (d *drill) expireIdly() {
 		}
 	}
 	d.sleep(began + ttl - time.Millisecond - d.run.world.Now())
+	first := d.run.peek(d.partition, store.Op{Kind: store.Exists, Key: d.key("0")})
+	isLost := first.Code == store.OK && first.Number == 0 && d.run.world.Now() < began+ttl
+	d.require(!isLost, check.ExpiryOnTime, "a key with a TTL of %v is gone after %v", ttl, d.run.world.Now()-began)
 	d.expect(d.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",
 		d.stored()-before, keys, d.run.world.Now()-began)
 	d.sleep(due + expiryLag + promptly - d.run.world.Now())
@@ -213,7 +216,7 @@ func (d *drill) letLeaderHearClocks() {
 
 // jumpAndReturn lets more keys expire than one entry removes, and sets the clocks back before the next entry.
 func (d *drill) jumpAndReturn() {
-	if d.run.plan.Seed.Stream("many keys").Chance(0.5) {
+	if d.run.excuses(exempt.SampledDrill, d.run.plan.Seed.Stream("many keys").Chance(0.5)) {
 		return // the drill would cost as much as a short run; expireIdly covers this many keys instead
 	}
 	key := func(fromEnd int) []byte { return d.key(strconv.Itoa(veryManyKeys - fromEnd)) }
@@ -228,7 +231,7 @@ func (d *drill) jumpAndReturn() {
 	d.expect(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
 	undo()
 	d.sleep(expiryLag + promptly)
-	d.expect(!present(), check.ExpiredStayAbsent, "expired keys reappeared")
+	d.require(!present(), check.ExpiredStayAbsent, "expired keys reappeared")
 	d.putExpiring(1, longTTL)
 	d.expectTrueTime()
 }

@@ -187,8 +187,7 @@ func (r *run) clockError() time.Duration {
 	for _, s := range r.plan.Strikes {
 		offset, drift = min(offset+s.By.Abs(), maxClockError), max(drift, s.Drift, -s.Drift)
 	}
-	// Stores count in milliseconds.
-	if sum := offset + (r.plan.Duration+drainLimit)/1e6*time.Duration(drift) + time.Millisecond; sum < maxClockError {
+	if sum := offset + (r.plan.Duration+drainLimit)/1e6*time.Duration(drift) + storeTick; sum < maxClockError {
 		return sum
 	}
 	return 0
@@ -209,7 +208,8 @@ func (r *run) checkExpiredRemoved() {
 		}
 	}
 	putInEach(longestTTL)
-	limit := healLimit + 2*r.clockError()
+	earliest, latest, isKnown := r.clockRange(0, r.world.Now()) // a deadline outlives the error that has set it
+	limit := healLimit + (latest - earliest - r.world.Now())
 	for p := range r.partitions() {
 		mayHaveExpiring := func(db uint8) bool {
 			size := r.peek(p, store.Op{Kind: store.Size, DB: db})
@@ -218,13 +218,13 @@ func (r *run) checkExpiredRemoved() {
 		if r.eventually(limit, func() bool { return !slices.ContainsFunc(r.databases(), mayHaveExpiring) }) {
 			continue
 		}
-		if !r.excuses(exempt.ClockErrors, r.clockError() == 0) {
+		if !r.excuses(exempt.ClockErrors, !isKnown) {
 			r.failf(check.ExpiredRemoved, "%v still stores keys with a TTL of %v after %v", groupAt(p), longestTTL, limit)
 		}
 		r.waitQuiet("while keys are waiting to expire")
 		r.clearStores(check.ExpiredRemoved) // the remaining keys could expire at any time, and the cluster must be idle at the end
 	}
-	if r.clockError() > 0 {
+	if !r.excuses(exempt.ClockErrors, !isKnown) {
 		putInEach(24 * time.Hour)
 	}
 }

@@ -142,7 +142,6 @@ func (f *fullCluster) disturb() {
 		f.sleep(between(100*time.Millisecond, 3*time.Second))
 		n := f.run.servers[f.chance.IntN(len(f.run.servers))]
 		lift := func() { f.run.boot(n) }
-		f.run.monitor.protocol.FaultInjected()
 		if f.chance.Chance(0.7) {
 			f.run.world.Crash(n)
 		} else {
@@ -214,7 +213,7 @@ func (f *fullCluster) grow() {
 }
 
 // relievesAll reports whether the target placement gives every server clearly less than the fullest server had. That
-// may not hold for a single new server, because the partitions of a few hundred keys differ in size.
+// may not hold for a single new server, because the partitions of a few hundred keys differ in size. See [exempt.GrowthWithoutRelief].
 func (f *fullCluster) relievesAll() bool {
 	goal, _ := directory.Goal(f.run.newestMap())
 	return !slices.ContainsFunc(f.run.servers, func(n actors.NodeID) bool { return f.needed(goal, ring.NodeID(n)) > f.fullest*95/100 })

@@ -66,7 +66,6 @@ func (d *drill) followMaster() {
 	}
 	d.requireSteady("without a fault")
 	next, third := d.followers()[0], d.followers()[1]
-	d.run.monitor.protocol.FaultInjected()
 	repair := d.run.network.Add("cut link of the master", network.Partition{{master}, {third}})
 	d.sleep(3 * electionTimeout)
 	d.changeLeader(next)
@@ -75,7 +74,7 @@ func (d *drill) followMaster() {
 	repair()
 	d.requireRoles(master, followLimit, "after its link was repaired")
 
-	if d.run.newestMap().Owns(ring.NodeID(master), ring.Directory) && d.run.newestMap().Owns(ring.NodeID(third), ring.Directory) {
+	if m := d.run.newestMap(); !d.lacks(!m.Owns(ring.NodeID(master), ring.Directory) || !m.Owns(ring.NodeID(third), ring.Directory)) {
 		d.run.transfer(&plan.Strike{Target: plan.OnController(), To: int(third)}, actors.NodeID(d.run.leaderOf(ring.Directory)))
 		d.sleep(promptly)
 		d.changeLeader(next)

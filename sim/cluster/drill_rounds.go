@@ -41,7 +41,7 @@ func (r *run) checkRoundDrills() {
 // roundDrills returns the drills for the plan. The drills are expensive, so all of them run only with the transfer
 // workload, which focuses on rounds.
 func (r *run) roundDrills() []step {
-	if r.plan.Work.Transfers == 0 {
+	if r.excuses(exempt.SampledDrill, r.plan.Work.Transfers == 0) {
 		return roundDrills
 	}
 	return slices.Concat(roundWorkDrills, roundDrills)

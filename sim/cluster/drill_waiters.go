@@ -66,7 +66,7 @@ func (d *drill) newWaiter(by actors.Ref, op store.Op) *request {
 func (d *drill) wait(by int, command string) *request {
 	q := d.newWaiter(d.run.clients[by], d.op(command))
 	d.submit(d.run.clients[by], q)
-	d.expect(d.run.waitFor(func() bool { return q.parked || q.done }, healLimit), check.WaitersServed,
+	d.require(d.run.waitFor(func() bool { return q.parked || q.done }, healLimit), check.WaitersServed,
 		"%s was never queued as a waiter", command)
 	return q
 }
@@ -95,8 +95,7 @@ func (q *request) got(element string) bool {
 // expectTaker checks that the first of some waiters gets an element within the limit.
 func (d *drill) expectTaker(element string, limit time.Duration, waiters ...*request) {
 	taker := func() int { return slices.IndexFunc(waiters, func(q *request) bool { return q.got(element) }) }
-	d.expect(d.run.waitFor(func() bool { return taker() >= 0 }, limit), check.WaitersServed,
-		"no waiter received %s within %v", element, limit)
+	d.expectWithin(limit, func() bool { return taker() >= 0 }, check.WaitersServed, "no waiter received "+element)
 	d.expect(taker() == 0, check.WaitersInOrder, "%s went to waiter %d instead of the first waiter in the queue", element, taker()+1)
 }
 

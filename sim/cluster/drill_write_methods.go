@@ -9,6 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A way is a write method: one kind of command with which a client can add data. The drills for full disks and full
@@ -76,7 +77,7 @@ var ways = []way{
 
 // usableWays returns the write methods that the cluster's feature level both supports and subjects to its limits.
 func (r *run) usableWays() []way {
-	if !r.allPartitionsHave(store.CorrectionLevel) {
+	if r.excuses(exempt.BelowFeatureLevel, !r.allPartitionsHave(store.CorrectionLevel)) {
 		return ways[:1]
 	}
 	return ways

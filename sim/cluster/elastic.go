@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -169,7 +170,7 @@ func (r *run) prepare(n actors.NodeID, c node.Config) node.Config {
 		r.monitor.fail(check.Recovery, check.Node(n), fmt.Sprintf("node %v cannot start: %v", n, err))
 	}
 	c.Users, c.UsersDamaged = node.LoadUsers(files)
-	process, judged := r.fleet.probes.started(n, c.Map), n != r.monitor.onOldCopy && !r.disksHit.wiped[n]
+	process, judged := r.fleet.probes.started(n, c.Map), !r.hasOutdatedDisk(n)
 	if judged {
 		r.monitor.directory.Started(check.Node(n), c.Map)
 	}
@@ -316,7 +317,7 @@ const safeFactor = 3
 // changeFactor does not request an unsafe factor until the controller can know of every loss, because the controller
 // might keep only the replicas that are gone.
 func (r *run) changeFactor(s *plan.Strike, _ actors.NodeID) func() {
-	if s.Factor < safeFactor && !r.whole() {
+	if r.excuses(exempt.LastCopy, s.Factor < safeFactor && !r.whole()) {
 		return nil
 	}
 	r.fleet.minFactor = min(r.fleet.minFactor, s.Factor)

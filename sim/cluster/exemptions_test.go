@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -50,7 +52,7 @@ func TestExemptionsEndWithTheirFaults(t *testing.T) {
 			r.inject(&plan.Strike{Kind: c.fault, Target: plan.On(int(victim)), For: lasts, Drift: 100_000})
 			r.world.Run(3 * time.Second)
 			c.misbehave(r)
-			failed := slices.ContainsFunc(r.violations, func(v check.Violation) bool { return v.Check == c.fails })
+			failed := r.hasFailed(c.fails)
 			counted := slices.Contains(r.exemptions.Names(), c.row.Name)
 			if hasEnded := lasts == time.Second; failed != hasEnded || (!hasEnded && !counted) {
 				t.Errorf("%s for %v: the violations are %v, and the exemptions %v", c.fault, lasts, r.violations, r.exemptions.Names())
@@ -88,4 +90,104 @@ func TestOneWrongClockExcusesNoUnknownOutcome(t *testing.T) {
 			}
 		}
 	}}})
+}
+
+func TestHandoverAndSubscribersAreExcusedOnlyNearAFault(t *testing.T) {
+	for _, c := range []struct {
+		fault    plan.FaultKind
+		after    time.Duration
+		handover bool // whether the handover is excused
+		loss     bool // whether the loss of a subscriber is
+	}{
+		{plan.FailFile, 2 * time.Second, true, true},
+		{plan.FailFile, 12 * time.Second, false, false},
+		{plan.Transfer, 2 * time.Second, true, false},
+		{plan.Transfer, 12 * time.Second, false, false},
+		{plan.JumpClock, 0, false, false},
+		{plan.CrashClient, 0, false, false},
+	} {
+		r := drillRun(time.Millisecond, func(*parts) {})
+		r.plan.Limits.Inflight = 1 // small limits must not prolong the exemptions
+		r.watchDisturbances()
+		r.world.Run(20 * time.Second)
+		target := plan.LeaderOf(0)
+		if c.fault.OfClient() {
+			target = plan.OnClient(1)
+		}
+		r.inject(&plan.Strike{Kind: c.fault, Target: target, For: time.Second})
+		r.world.Run(time.Second/2 + c.after)
+		r.connect(r.servers[0]).Lost(errors.New("planted"))
+		r.monitor.protocol.LeadershipHandedOver(r.leaderOf(0), 1)
+		if r.hasFailed(check.LeaversHandOver) == c.handover || r.hasFailed(check.SubscribersStay) == c.loss {
+			t.Errorf("%v after %s: the violations are %v", c.after, c.fault, r.violations)
+		}
+		r.world.Close()
+	}
+}
+
+func (r *run) hasFailed(name string) bool {
+	return slices.ContainsFunc(r.violations, func(v check.Violation) bool { return v.Check == name })
+}
+
+// A key with a TTL of 20 s is found absent after 5 s.
+func TestWrongClocksExcuseOnlyTheirOwnError(t *testing.T) {
+	const written, read = 100 * time.Second, 105 * time.Second
+	for _, c := range []struct {
+		name       string
+		at, by     time.Duration // a clock is wrong for a second
+		isViolated bool
+	}{
+		{"a small error between the calls", written + time.Second, 10 * time.Second, true},
+		{"an error that explains the expiry", written + time.Second, 25 * time.Second, false},
+		{"a clock that was behind at the write", written - time.Second/2, -25 * time.Second, false},
+		{"an earlier error", written - 40*time.Second, 25 * time.Second, true},
+		{"a large error between the calls", written + time.Second, time.Hour, false},
+		{"a large error in the last minute", written - 40*time.Second, time.Hour, false},
+		{"a large error long before", 10 * time.Second, time.Hour, true},
+		{"a large error afterwards", read + time.Second, time.Hour, true},
+	} {
+		r := drillRun(time.Millisecond, func(*parts) {})
+		r.monitor.polls = append(r.monitor.polls, r.sampleClocks)
+		r.world.At(c.at, func() {
+			r.inject(&plan.Strike{Kind: plan.JumpClock, Target: plan.On(1), By: c.by, Reverts: true, For: time.Second})
+		})
+		r.world.Run(read + 5*time.Second)
+		p, get := r.history.NewProcess(), store.Op{Kind: store.Get, Key: []byte("a")}
+		p.Invoke(written-time.Second, get)
+		p.Answer(written-time.Second, store.Result{Code: store.Absent})
+		p.Invoke(written, store.Op{Kind: store.PutExpiring, Key: get.Key, TTL: 20_000})
+		p.Answer(written, store.Result{Code: store.OK})
+		p.Invoke(read, get)
+		p.Answer(read, store.Result{Code: store.Absent})
+		if got := r.judgement(); (got.Check == check.ExpiryOnTime) != c.isViolated {
+			t.Errorf("%s: %v %s", c.name, got.Verdict, got.Check)
+		}
+		r.world.Close()
+	}
+}
+
+func TestElectionExcusesOnlyALateInvalidation(t *testing.T) {
+	for _, isLost := range []bool{false, true} {
+		r := drillRun(time.Millisecond, func(p *parts) {
+			p.codec = tamper(func(m actors.Message) actors.Message {
+				if b, is := m.(wire.FeedBatch); is && isLost {
+					b.Events = nil
+					return b
+				}
+				return m
+			})
+		})
+		r.play([]step{{"an election", func(d *drill) {
+			d.term--
+			if isLost {
+				d.invalidationsAt(d.followers()[0])
+				return
+			}
+			due := r.world.Now() + time.Second
+			d.expectWithin(promptly, func() bool { return r.world.Now() >= due }, check.CachesCoherent, "no invalidation came")
+		}}})
+		if r.hasFailed(check.CachesCoherent) != isLost || slices.Contains(r.exemptions.Names(), exempt.ElectionInDrill.Name) == isLost {
+			t.Errorf("lost: %v; the violations are %v, and the exemptions %v", isLost, r.violations, r.exemptions.Names())
+		}
+	}
 }

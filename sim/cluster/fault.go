@@ -10,7 +10,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/node"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
 	"github.com/understudy-kv/understudy/sim/network"
@@ -47,12 +46,18 @@ type disksHit struct {
 	wiped    map[actors.NodeID]bool
 	// damaged are the servers whose disk has lost durable data.
 	damaged map[actors.NodeID]bool
+	corrupt map[diskFile]bool // the snapshots in which a bit was flipped
+}
+
+type diskFile struct {
+	node actors.NodeID
+	name string
 }
 
 func newDisksHit() disksHit {
 	return disksHit{
 		slowed: map[actors.NodeID]bool{}, filled: map[actors.NodeID]bool{}, identity: map[actors.NodeID]bool{},
-		wiped: map[actors.NodeID]bool{}, damaged: map[actors.NodeID]bool{},
+		wiped: map[actors.NodeID]bool{}, damaged: map[actors.NodeID]bool{}, corrupt: map[diskFile]bool{},
 	}
 }
 
@@ -181,11 +186,9 @@ func (r *run) targetClient(c actors.NodeID) []actors.NodeID {
 func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 	s.Struck = int(n &^ actors.ClientBit)
 	r.strikes[s.Kind]++
-	if s.Kind != plan.Crash && s.Kind != plan.Stop {
+	if s.Kind.Family() != plan.Crashes && disturbsServers(s.Kind) {
 		r.monitor.protocol.FaultInjected()
-	}
-	if f := s.Kind.Family(); f == plan.Cuts || f == plan.Clogs || f == plan.Pauses || f == plan.SlowDisks {
-		lift = liftAll(lift, r.monitor.protocol.FaultLifted) // the other faults may leave damage or change the members
+		lift = liftAll(lift, r.monitor.protocol.FaultLifted)
 	}
 	if f := s.Kind.Family(); f == plan.Cuts || f == plan.Clogs {
 		r.hintEnded(n) // a false hint: n is alive, and may serve reads
@@ -201,6 +204,12 @@ func (r *run) recordInjection(s *plan.Strike, n actors.NodeID, lift func()) {
 		actual.For = r.world.Now() - actual.At
 		lift()
 	})
+}
+
+// disturbsServers reports whether a kind of fault may by itself keep servers from working together. A change of the cluster
+// does so only through the exits and moves that it causes.
+func disturbsServers(k plan.FaultKind) bool {
+	return !k.OfClient() && k != plan.JumpClock && k != plan.ChangeMembers && k.Family() != plan.Growth
 }
 
 // annotate records a strike in the trace, and as a band for the visualization.
@@ -381,24 +390,22 @@ func (r *run) closeClient(s *plan.Strike, c actors.NodeID) func() {
 
 // jumpClock shifts a node's wall clock, perhaps only temporarily.
 func (r *run) jumpClock(s *plan.Strike, n actors.NodeID) func() {
-	clock := r.world.Clock(n)
-	if _, hasJumped := r.monitor.firstClocks[n]; !hasJumped {
-		r.monitor.firstClocks[n] = raft.StampOf(clock.Wall())
-	}
-	clock.ShiftWall(s.By)
+	r.shiftWall(n, s.By)
 	if !s.Reverts {
 		return func() {}
 	}
-	return func() { clock.ShiftWall(-s.By) }
+	return func() { r.shiftWall(n, -s.By) }
 }
 
 // driftClock changes the rate of a node's clocks. The change survives a restart.
 func (r *run) driftClock(s *plan.Strike, n actors.NodeID) func() {
 	clock := r.world.Clock(n)
 	before := clock.Drift()
+	r.sampleClocks()
 	clock.SetDrift(int64(s.Drift))
 	r.noteDrift(n, s.Drift)
 	return func() {
+		r.sampleClocks()
 		clock.SetDrift(before)
 		r.monitor.setIrregular(n, max(before, -before) > maxExactDrift)
 	}

@@ -99,7 +99,7 @@ const (
 // copies made so far, and is restarted on that copy repeatedly until it returns to its newest disk. It must not
 // participate while it runs on the copy, unless it is a majority by itself there: see [quarantine].
 func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
-	if r.plan.Disk.Files != plan.ModelFiles || len(r.disksHit.wiped) > 0 {
+	if r.excuses(exempt.RealFiles, r.plan.Disk.Files != plan.ModelFiles) || r.excuses(exempt.LastCopy, len(r.disksHit.wiped) > 0) {
 		return nil
 	}
 	if n == r.monitor.onOldCopy {
@@ -154,6 +154,11 @@ func (r *run) staleDisk(s *plan.Strike, n actors.NodeID) func() {
 		r.copies.newest, r.monitor.onOldCopy = nil, 0
 		r.restart(n)
 	}
+}
+
+// hasOutdatedDisk reports whether a server that is starting has an empty disk or an old copy.
+func (r *run) hasOutdatedDisk(n actors.NodeID) bool {
+	return r.excuses(exempt.OutdatedDisk, n == r.monitor.onOldCopy || r.disksHit.wiped[n])
 }
 
 // keepCopy takes a server down for a moment, and keeps a copy of its disk for later strikes.

@@ -16,7 +16,7 @@ import (
 
 // slowDisk slows a disk down.
 func (r *run) slowDisk(_ *plan.Strike, n actors.NodeID) func() {
-	if r.excuses(exempt.StackedSlowdown, r.disksHit.slowed[n]) {
+	if r.excuses(exempt.StackedDiskFault, r.disksHit.slowed[n]) {
 		return nil
 	}
 	r.disksHit.slowed[n] = true
@@ -70,7 +70,7 @@ func (r *run) failRead(s *plan.Strike, n actors.NodeID) func() {
 // fillDisk leaves space for only a few more bytes on a disk, until the fault is lifted. A node whose log runs out of
 // space must halt.
 func (r *run) fillDisk(s *plan.Strike, n actors.NodeID) func() {
-	if r.disksHit.filled[n] {
+	if r.excuses(exempt.StackedDiskFault, r.disksHit.filled[n]) {
 		return nil
 	}
 	r.disksHit.filled[n] = true
@@ -188,6 +188,7 @@ func (r *run) flipPiece(pick uint64, n actors.NodeID) string {
 	if file == "" || !r.disks[n].FlipPiece(file, int(pick>>16%1024), int(pick>>32%(1<<20))) {
 		return ""
 	}
+	r.disksHit.corrupt[diskFile{n, file}] = true
 	return file
 }
 

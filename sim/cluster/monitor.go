@@ -34,8 +34,8 @@ type replicaName struct {
 // A monitor translates the events of a world into calls of the checks. It sees packets as they are sent, records as
 // they become durable, and entries as they are applied.
 type monitor struct {
-	firstClocks map[actors.NodeID]raft.Stamp // what each wall clock showed before its first jump
-	irregular   map[actors.NodeID]func()     // ends the exemption of each server whose clocks drift too much
+	latestClocks map[actors.NodeID]raft.Stamp // the latest time that each wall clock has shown before a jump
+	irregular    map[actors.NodeID]func()     // ends the exemption of each server whose clocks drift too much
 
 	limitedDisks bool // volumes can fill up
 
@@ -46,6 +46,7 @@ type monitor struct {
 	transfers   *check.Transfers
 	rounds      *check.Rounds // nil if there can be only one partition
 	report      func(check.Violation)
+	polls       []func() // called twice per election timeout
 	exemptions  *exempt.Tally
 	diskFaults  map[actors.NodeID]int // how many faults in force give each node a reason to halt
 	onOldCopy   actors.NodeID         // a node that may also halt, as long as it runs on an older copy of its disk
@@ -112,13 +113,13 @@ func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Viola
 		relayed:        map[check.ReadID]int{},
 		leaders:        map[check.Group]check.Node{},
 		diskReports:    map[actors.NodeID]diskReport{},
-		firstClocks:    map[actors.NodeID]raft.Stamp{},
+		latestClocks:   map[actors.NodeID]raft.Stamp{},
 		irregular:      map[actors.NodeID]func(){},
 		leaderLives:    map[check.Group]uint64{},
 	}
 	o.consensus.Epoch = raft.StampOf(w.Epoch())
-	o.consensus.Clock = func(n check.Node) raft.Stamp { // a replica keeps to its first clock for a minute after a jump
-		return max(raft.StampOf(w.Clock(actors.NodeID(n)).Wall()), o.firstClocks[actors.NodeID(n)])
+	o.consensus.Clock = func(n check.Node) raft.Stamp {
+		return max(raft.StampOf(w.Clock(actors.NodeID(n)).Wall()), o.latestClocks[actors.NodeID(n)])
 	}
 	o.digests = map[comparisonID]uint64{}
 	o.protocol = check.NewProtocol(o.consensus, electionTimeout)
@@ -143,6 +144,9 @@ var electionTimeout = node.Default(ring.Map{}).Raft.ElectionTimeout
 // pollChecks periodically lets the checks detect missed deadlines.
 func (o *monitor) pollChecks() {
 	o.protocol.Tick()
+	for _, poll := range o.polls {
+		poll()
+	}
 	if o.detector != nil {
 		o.detector.Tick()
 		o.decisions.controller.Tick()
@@ -434,11 +438,10 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 	case r.Outcome == message.Done:
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
-	case r.Outcome == message.Overloaded && string(r.Body) == message.DiskFull && o.limitedDisks:
-		o.exemptions.Note(exempt.ExplainedRefusal)
-	case r.Outcome == message.Overloaded && string(r.Body) == message.Blocked:
-		o.exemptions.Note(exempt.ExplainedRefusal)
-	case r.Outcome == message.Overloaded && string(r.Body) != message.Premature:
+	case r.Outcome != message.Overloaded:
+	case string(r.Body) == message.Blocked, string(r.Body) == message.Premature, string(r.Body) == message.DiskFull && o.limitedDisks:
+		o.protocol.CommandHeldBack(g, n)
+	default:
 		o.protocol.CommandRefused(g, n)
 	}
 }

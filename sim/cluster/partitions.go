@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -114,7 +115,8 @@ func (t *thread) spansAtFirst(e *operation) bool {
 // command, which a client sends only after it has learned that the cluster has left its first feature level.
 func (t *thread) longValuesAreReadable() bool {
 	isBehind := func(other *thread) bool { return !other.hasTypes }
-	return !t.plan.Elastic.Enabled() || t.plan.Limits.Scale == 0 || !slices.ContainsFunc(t.threads(), isBehind)
+	needsLevel := t.plan.Elastic.Enabled() && t.plan.Limits.Scale > 0
+	return !t.monitor.exemptions.Excuses(exempt.BelowFeatureLevel, needsLevel && slices.ContainsFunc(t.threads(), isBehind))
 }
 
 // neededCoordinator reports whether the answer to e, which spans partitions now, shows that its client can use the

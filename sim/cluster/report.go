@@ -106,10 +106,8 @@ func (r *run) judgement() check.HistoryResult {
 		return check.HistoryResult{}
 	}
 	if r.plan.Work.Expiring+r.plan.Work.Extended > 0 {
-		r.history.ClockError = r.clockError()
-		r.excuses(exempt.ClockErrors, r.history.ClockError == 0)
+		r.history.ClockError, r.history.WallClocks = storeTick, r.wallClocks
 	}
-	r.excuses(exempt.MovingKeys, r.history.KeysMove && len(r.threads) > 0)
 	return r.history.Check(judgeLimit)
 }
 

@@ -37,6 +37,7 @@ type thread struct {
 	monitor  *monitor
 	direct   bool // whether it tries direct reads
 	servers  func() []actors.NodeID
+	allHave  func(level uint64) bool // see [run.allPartitionsHave]
 	sessions *sessions
 	session  *session // nil until its first call in a session
 	turns    int      // operations so far, including those that the plan leaves out
@@ -85,23 +86,25 @@ type operation struct {
 	contract   *check.Operation
 	began      time.Duration
 	limits
-	pipelined bool          // see [router.Call.Pipelined]
-	ordered   bool          // it keeps its order with the other ordered calls of its pipeline
-	confined  bool          // the cluster may still be below store.KeyspaceLevel when it runs
-	inAll     bool          // it is a scan, a swap or a flush that goes to all partitions because keys move
-	assumes   uint64        // see [router.Call.Assumes]
-	onFamily  bool          // name is the name of a family
-	byTag     bool          // its hash tag counts as a key when calls are ordered
-	watches   bool          // it is a WATCH
-	streams   bool          // it uses Redis streams
-	unseen    int           // the sequence number of an entry that a reader at $ must get, or -1
-	blocks    bool          // it is a blocking pop
-	wait      time.Duration // the timeout of a blocking pop; zero means none
-	cancelled bool
-	call      *router.Call
-	session   *session // may be nil
-	inSession *check.SessionCall
-	syncs     bool // it is a linearizable read in its session
+	pipelined bool   // see [router.Call.Pipelined]
+	ordered   bool   // it keeps its order with the other ordered calls of its pipeline
+	confined  bool   // the cluster may still be below store.KeyspaceLevel when it runs
+	inAll     bool   // it is a scan, a swap or a flush that goes to all partitions because keys move
+	assumes   uint64 // see [router.Call.Assumes]
+	onFamily  bool   // name is the name of a family
+	byTag     bool   // its hash tag counts as a key when calls are ordered
+	watches   bool   // it is a WATCH
+	// remembersRemovals says that it is a WATCH, and began at a feature level at which stores remember removals exactly.
+	remembersRemovals bool
+	streams           bool          // it uses Redis streams
+	unseen            int           // the sequence number of an entry that a reader at $ must get, or -1
+	blocks            bool          // it is a blocking pop
+	wait              time.Duration // the timeout of a blocking pop; zero means none
+	cancelled         bool
+	call              *router.Call
+	session           *session // may be nil
+	inSession         *check.SessionCall
+	syncs             bool // it is a linearizable read in its session
 	// twin, unless nil, is the second key of a blocking pop over two partitions. To the checks these are two
 	// pops, of which at most one has an effect.
 	twin *operation
@@ -133,6 +136,7 @@ func (r *run) newThread(c actors.Ref, number int) *thread {
 		monitor:     r.monitor,
 		direct:      !r.parts.noDirectReads && !isOfUser(c),
 		servers:     func() []actors.NodeID { return r.servers },
+		allHave:     r.allPartitionsHave,
 		keys:        r.keys,
 		hasKeyspace: r.level >= store.KeyspaceLevel,
 		firstLevel:  r.level,
@@ -181,7 +185,7 @@ func (t *thread) begin() {
 			t.choosePartitions(e)
 			e.limits, e.keys, e.byTag = t.drawLimits(), keysOf(e.ops), e.pipelined && t.hasTypes && !e.onFamily
 			e.partitions, e.ordered = t.partitionsOf(e), t.ordered && e.pipelined && !e.everywhere()
-			e.confined = !t.hasKeyspace
+			e.confined, e.remembersRemovals = !t.hasKeyspace, e.watches && t.allHave(store.FidelityLevel)
 			t.running = append(t.running, e)
 			if e.twin != nil {
 				e.twin.keys, e.twin.partitions = keysOf(e.twin.ops), t.partitionsOf(e.twin)
@@ -457,6 +461,9 @@ func (t *thread) done(e *operation, c *router.Call) {
 		if e.watches && e.process != nil {
 			t.watched[e.keys[0]] = watch{c.Results[0].Version, c.Stamp, e.ops[0].DB}
 			e.process.Watched(c.Stamp)
+			if !e.remembersRemovals {
+				e.process.WatchedInexactly(c.Stamp)
+			}
 		}
 		t.countExemptions(c)
 		e.recordAnswer(t.world.Now(), c.Results)
@@ -487,12 +494,10 @@ func (t *thread) done(e *operation, c *router.Call) {
 	t.recordInvocations()
 }
 
-// countExemptions counts the results that [check.History] may accept only because of the plan. Its search cannot count them,
-// because it also tries orders that it rejects.
+// countExemptions counts the refusals that [check.History] accepts. Its search cannot count them, because it also tries
+// orders that it rejects.
 func (t *thread) countExemptions(c *router.Call) {
-	for i, result := range c.Results[:min(len(c.Results), len(c.Ops))] {
-		isFailedWatch := c.Ops[i].Kind == store.Require && c.Ops[i].Version == 0 && result.Code == store.Mismatch
-		t.monitor.exemptions.Excuses(exempt.UnsureWatch, isFailedWatch && (!t.history.ExactWatches || c.Ops[i].DB != 0))
+	for _, result := range c.Results {
 		t.monitor.exemptions.Excuses(exempt.RefusedWrite, result.Code == store.OutOfMemory || result.Code == store.DiskFull)
 	}
 }
@@ -537,12 +542,13 @@ func (t *thread) lose(e *operation) {
 	t.outcomes.unknown++
 	if e.ops[0].Keyless() && e.ops[0].IsWrite() && (!e.onFamily || e.ops[0].DB == 0) {
 		t.outcomes.lostSwaps++
+		t.monitor.exemptions.Excuses(exempt.BoundedSearch, t.outcomes.lostSwaps >= maxLostSwaps)
 	}
 	e.contract.OutcomeUnknown()
 	if e.process != nil {
 		e.process.OutcomeUnknown()
 	}
-	e.pool.lost(e.key, e.name)
+	t.monitor.exemptions.Excuses(exempt.BoundedSearch, e.pool.lost(e.key, e.name))
 }
 
 // abandon ends the operations in flight, because the client's process is gone.

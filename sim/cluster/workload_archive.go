@@ -205,7 +205,7 @@ func (r *run) restore(opened *archive.Archive, at raft.Stamp) {
 	checked.Taken(at)
 }
 
-// awaitArchive restores the newest moments while the model still follows the logs, and lets the cluster become idle.
+// awaitArchive restores the newest moments, and lets the cluster become idle.
 // The follower may be unable to advance while nodes are absent.
 func (r *run) awaitArchive() {
 	a := &r.archiving

@@ -12,7 +12,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // backups is the state of the backups that clients take during the faults, one at a time.
@@ -60,7 +59,7 @@ func (r *run) takeBackup(client actors.Ref) {
 			r.failf(check.BackupsConsistent, "the backup that began at %v failed: %v", r.backups.began, err)
 		case err != nil:
 			r.failf(check.BackupsFinish, "the backup that began at %v failed: %v", r.backups.began, err)
-		case !r.excuses(exempt.LateBackup, r.monitor.contract.Sequential == nil):
+		default:
 			checked.Taken(cut.Stamp)
 		}
 	}
@@ -90,14 +89,6 @@ func (r *run) emptyStore(partition int) *store.Store {
 		s.Apply(1, store.RaisePartition(r.level, partition, r.places.Partitions()))
 	}
 	return s
-}
-
-// awaitBackup gives the last backup time to end while the model still follows the logs. The backup may be unable to
-// finish while nodes are absent.
-func (r *run) awaitBackup() {
-	if r.backups.running != 0 {
-		r.waitFor(func() bool { return r.backups.running == 0 }, healLimit)
-	}
 }
 
 // checkBackupEnds checks that the last backup ends once all partitions work.

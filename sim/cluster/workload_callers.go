@@ -44,7 +44,6 @@ func (r *run) startCallers() {
 	hasFeatures := r.allPartitionsHave(store.Level)
 	mayRefuseData := r.plan.Limits.Memory+r.plan.Volume() > 0
 	r.excuses(exempt.NewCluster, !hasFeatures)
-	r.excuses(exempt.CallersWithoutRoom, mayRefuseData && w.Blocking+w.Publishing > 0)
 	for _, client := range r.clients {
 		for p := range r.partitions() {
 			// The write is a deletion, which even a full node accepts.
@@ -61,10 +60,10 @@ func (r *run) startCallers() {
 		if hasFeatures && r.partitions() > 1 {
 			r.newCaller(client, "writing across partitions").writeAcross()
 		}
-		if hasFeatures && w.Blocking > 0 && !mayRefuseData {
+		if hasFeatures && w.Blocking > 0 {
 			r.newCaller(client, "waiting for a job").consume()
 		}
-		if hasFeatures && w.Publishing > 0 && !mayRefuseData {
+		if hasFeatures && w.Publishing > 0 {
 			r.newCaller(client, "waiting for a message").listen()
 		}
 	}
@@ -97,7 +96,7 @@ func (c *caller) later(f func()) {
 }
 
 // insist repeats a call until it is answered or the callers stop.
-func (c *caller) insist(client actors.Ref, session *router.Session, ops []store.Op, answered func()) {
+func (c *caller) insist(session *router.Session, ops []store.Op, answered func()) {
 	if c.stopped() {
 		return
 	}
@@ -107,10 +106,32 @@ func (c *caller) insist(client actors.Ref, session *router.Session, ops []store.
 		if c.isService(call) {
 			answered()
 		} else {
-			c.run.world.After(probeAgain, func() { c.insist(client, session, ops, answered) })
+			c.run.world.After(probeAgain, func() { c.insist(session, ops, answered) })
 		}
 	}
-	c.run.world.Send(client, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
+	c.run.world.Send(c.router, router.Submit{Calls: []*router.Call{{Ops: ops, Session: session, Timeout: callerTimeout, Done: done}}})
+}
+
+// deliver is [caller.insist] for the partner's job or message. If there is no room for it, the caller has nothing to wait for.
+func (c *caller) deliver(op store.Op, ended func(isRefused bool)) {
+	if c.stopped() {
+		return
+	}
+	c.run.service.calls++
+	done := func(call *router.Call) {
+		c.run.service.calls--
+		lacksRoom := refusedForSpace(call) || (call.Err == nil && outcomeOf(call.Results) == store.OutOfMemory)
+		switch {
+		case c.run.excuses(exempt.CallersWithoutRoom, lacksRoom && c.run.plan.Limits.Memory+c.run.plan.Volume() > 0):
+			c.wait.served()
+			ended(true)
+		case c.isService(call):
+			ended(false)
+		default:
+			c.run.world.After(probeAgain, func() { c.deliver(op, ended) })
+		}
+	}
+	c.run.world.Send(c.partner(), router.Submit{Calls: []*router.Call{{Ops: []store.Op{op}, Timeout: callerTimeout, Done: done}}})
 }
 
 // isService reports whether an answer counts as service. Only new data may be refused, and only for lack of capacity.
@@ -132,7 +153,7 @@ func (c *caller) isService(call *router.Call) bool {
 func (c *caller) use(session *router.Session, ops []store.Op, next func()) {
 	c.later(func() {
 		c.wait.begin()
-		c.insist(c.router, session, ops, func() {
+		c.insist(session, ops, func() {
 			c.wait.served()
 			next()
 		})
@@ -179,7 +200,11 @@ func (c *caller) consume() {
 		c.later(func() {
 			if pushed = !popped; pushed {
 				c.wait.begin()
-				c.insist(c.partner(), nil, []store.Op{doOp("RPUSH", queue, "job")}, func() {})
+				c.deliver(doOp("RPUSH", queue, "job"), func(isRefused bool) {
+					if isRefused && !popped {
+						c.run.world.Send(c.router, router.Unblock{Call: pop})
+					}
+				})
 			}
 		})
 	}
@@ -229,7 +254,7 @@ func (l *listener) subscribe() {
 // subscriber at that moment.
 func (l *listener) publish() {
 	l.wait.begin()
-	l.insist(l.partner(), nil, []store.Op{l.run.newMessage("PUBLISH", l.channel)}, func() {
+	l.deliver(l.run.newMessage("PUBLISH", l.channel), func(bool) {
 		l.run.world.After(probeAgain, func() {
 			if l.wait.waiting {
 				l.publish()

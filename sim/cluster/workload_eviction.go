@@ -136,7 +136,7 @@ func (r *run) checkEviction() {
 	cached := c.read(store.Op{Kind: store.Get, Key: []byte(evictedPrefix + "tracked")}, func(call *router.Call) {
 		r.world.Send(r.clients[0], router.Submit{Calls: []*router.Call{call}})
 	})
-	r.waitFor(func() bool { return cached.replied }, usualTimeout)
+	r.excuses(exempt.FailedPreparation, !r.waitFor(func() bool { return cached.replied }, usualTimeout))
 
 	r.checkWritesThatNeverFit()
 
@@ -176,6 +176,7 @@ func (r *run) checkEvictionInEveryDatabase() {
 	r.insist(check.EvictionMakesRoom, router.Everywhere, store.SetEvictionOp(setting, eviction.AllParts), store.OK)
 	r.world.RunUntil(r.over, time.Second) // the nodes may still count as full
 	value := make([]byte, r.plan.Limits.Memory/writesPerLimit)
+	began := r.world.Now()
 	first, stride := chance.IntN(store.Databases), 1+2*chance.IntN(store.Databases/2)
 	for turn := range store.Databases {
 		db := uint8((first + turn*stride) % store.Databases)
@@ -190,7 +191,7 @@ func (r *run) checkEvictionInEveryDatabase() {
 	prefersOldKeys := setting.Policy == eviction.AllKeysLRU || setting.Policy == eviction.VolatileLRU
 	isOld := func(k storedKey) bool { return int(k.db) == first && bytes.HasPrefix(k.key, []byte(evictedPrefix)) }
 	keepsOldKeys := prefersOldKeys && !r.over() && slices.ContainsFunc(r.storedKeys(), isOld)
-	if keepsOldKeys && !r.excuses(exempt.LiftedMemoryLimit, r.memory.lifted) && !r.excuses(exempt.ClockErrors, r.clockError() >= oldAge/2) {
+	if keepsOldKeys && !r.excuses(exempt.LiftedMemoryLimit, r.memory.lifted) && !r.excuses(exempt.UnequalClocks, !r.clocksWithin(oldAge/2, began)) {
 		r.failf(check.EvictionMakesRoom, "under %v, database %d has kept old keys while all other databases overfilled the memory", setting.Policy, first)
 	}
 }
@@ -302,7 +303,7 @@ func (r *run) expectWrites(calls ...*router.Call) (repeats int) {
 				unanswered--
 				return
 			}
-			r.exemptions.Note(exempt.ForgottenSession)
+			r.exemptions.Note(exempt.OutlastedSession)
 			repeats++
 			calls[i] = &router.Call{Ops: c.Ops, Timeout: healLimit, Done: func(*router.Call) { unanswered-- }}
 			r.world.Send(r.clients[0], router.Submit{Calls: calls[i : i+1]})

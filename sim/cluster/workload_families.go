@@ -166,6 +166,7 @@ func (t *thread) quietFamily(pool keyPool, chance *sim.Stream) int {
 			return key
 		}
 	}
+	t.monitor.exemptions.Note(exempt.BoundedSearch)
 	pool.slots[first].renew()
 	return first
 }
@@ -306,7 +307,7 @@ func (t *thread) drawOnJobs(e *operation) {
 		if !t.chance.Chance(0.02) {
 			e.wait = t.drawTime(longestWait)
 		}
-		if !t.hasKeyspace { // without the coordinator, a pop over several partitions may skip an earlier key
+		if t.monitor.exemptions.Excuses(exempt.BelowFeatureLevel, !t.hasKeyspace) { // without the coordinator, a pop over several partitions may skip an earlier key
 			templates = jobWaits[:3]
 		}
 	case t.chance.Chance(t.family.reads):
@@ -409,5 +410,5 @@ func (t *thread) mayRunInRound(e *operation) bool {
 
 // follows reports whether two ordered calls of one pipeline must take effect in their order.
 func (t *thread) follows(first, second *operation) bool {
-	return first.ordered && second.ordered && (!second.confined || second.sharesKey(first))
+	return first.ordered && second.ordered && !t.monitor.exemptions.Excuses(exempt.BelowFeatureLevel, second.confined && !second.sharesKey(first))
 }

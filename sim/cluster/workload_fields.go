@@ -99,7 +99,7 @@ func (d *drill) meetExpiredFields() {
 	d.putExpiringFields("a", manyFields, promptly)
 	d.sleep(promptly + 2*time.Millisecond)
 	results := d.do(d.op("HLEN $a"), d.op("HPERSIST $a FIELDS 1 1199"), d.op("HINCRBY $a 1198 1"), d.op("HDEL $a 1197"), d.op("HLEN $a"))
-	d.expect(numbers(results...) == "1 -2 1 0 2", check.ExpiredFieldsStayAbsent, "commands found expired fields: %v", results)
+	d.require(numbers(results...) == "1 -2 1 0 2", check.ExpiredFieldsStayAbsent, "commands found expired fields: %v", results)
 }
 
 // watchExpiredFields tries to replace one hash in a transaction that watches a second hash. The transaction's entry removes
@@ -137,5 +137,5 @@ func (d *drill) returnAfterFieldsExpired() {
 	undo()
 	d.sleep(promptly)
 	count = numbers(d.do(d.op("HLEN $a"))...)
-	d.expect(count == "1", check.ExpiredFieldsStayAbsent, "expired fields reappeared: the hash has %s instead of 1", count)
+	d.require(count == "1", check.ExpiredFieldsStayAbsent, "expired fields reappeared: the hash has %s instead of 1", count)
 }

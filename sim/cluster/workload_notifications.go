@@ -11,8 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/exempt"
-	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 const (
@@ -61,16 +59,11 @@ func (r *run) writeWatchedKeys(chance *sim.Stream) {
 		call.Ops = append(call.Ops, r.newMessage("PUBLISH", channels[0]))
 	case choice == 3:
 		call.Ops = []store.Op{publishScript.Op([][]byte{first.Key, []byte("APPEND"), first.Key, first.Value}, 1, false)}
-	case choice == 4 && !r.excuses(exempt.NoWatchedExpiry, r.clocksJump()):
+	case choice == 4:
 		call.Ops = []store.Op{r.expiringWatchedKey("", 1+chance.IntN(longestWatchedTTL))}
 	default:
 		call.Ops = []store.Op{first}
 	}
-}
-
-// clocksJump reports whether a clock jump may move a key's deadline beyond the end of the run.
-func (r *run) clocksJump() bool {
-	return slices.ContainsFunc(r.plan.Strikes, func(s plan.Strike) bool { return s.Kind == plan.JumpClock })
 }
 
 func (r *run) expiringWatchedKey(tag string, milliseconds int) store.Op {

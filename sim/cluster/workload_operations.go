@@ -284,15 +284,18 @@ func (k keyPool) use(key int) []byte {
 // current returns a key's current name.
 func (k keyPool) current(key int) []byte { return k.name(key, k.slots[key].generation) }
 
-// lost records a write with an unknown outcome to the key with the given name.
-func (k keyPool) lost(key int, name []byte) {
+// lost records a write with an unknown outcome to the key with the given name. It reports whether that has replaced the key.
+func (k keyPool) lost(key int, name []byte) (isReplaced bool) {
 	if !bytes.Equal(name, k.current(key)) {
-		return // the key was already replaced
+		return false // the key was already replaced
 	}
 	s := &k.slots[key]
-	if s.open++; s.open == maxOpenWrites {
-		s.renew()
+	s.open++
+	if s.open < maxOpenWrites {
+		return false
 	}
+	s.renew()
+	return true
 }
 
 func (s *slot) renew() { *s = slot{generation: s.generation + 1} }

@@ -13,6 +13,9 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/snapshot"
+	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/exempt"
@@ -30,8 +33,15 @@ type pushes struct {
 	published   int
 	notifying   bool          // keyspace notifications are on
 	expiring    int           // how many watched or rising keys were written with a TTL
-	lastExit    time.Duration // when a process last ended, which a drill may also have caused
+	disturbedAt time.Duration // see [run.watchDisturbances]
+	layouts     []committedLayout
 	announcers
+}
+
+// A committedLayout is a layout, with the time at which it was committed.
+type committedLayout struct {
+	ring.Layout
+	at time.Duration
 }
 
 // A connection is a subscriber or a cache on one server, or a subscriber on a client. It implements [pubsub.Receiver].
@@ -43,6 +53,9 @@ type connection struct {
 	server actors.NodeID
 	ended  bool // it is closed, or its server has stopped
 	lost   bool
+
+	openedAt      time.Duration
+	shardChannels []string // all that it has asked for
 
 	subscriber *check.Subscriber // nil unless it has a subscription
 	shards     *check.Subscriber // nil unless it has subscribed to shard channels as well
@@ -77,6 +90,7 @@ func (r *run) newHub(n actors.NodeID) *pubsub.Hub {
 func (r *run) connect(n actors.NodeID) *connection {
 	r.pushes.opened++
 	c := &connection{run: r, name: fmt.Sprintf("connection %d on node %v", r.pushes.opened, n), server: n, hub: r.newHub(n)}
+	c.openedAt = r.world.Now()
 	c.Conn = c.hub.Open(c)
 	r.pushes.connections = append(r.pushes.connections, c)
 	return c
@@ -125,30 +139,73 @@ func (c *connection) Message(m pubsub.Message) {
 
 // Lost ends all guarantees for the connection, so it checks that the loss has a valid reason.
 func (c *connection) Lost(err error) {
-	p := &c.run.plan
-	mayLag := len(p.Machines)+p.Limits.Feed+p.Limits.Mailbox+p.Limits.Bandwidth > 0 || p.Network.Loss > 0
-	switch r := c.run; {
-	case c.isDenied(err):
-	case r.excuses(exempt.SubscriberAfterFault, r.wasDisturbed(healLimit)):
-	case r.excuses(exempt.LaggingSubscriber, mayLag):
-	case r.excuses(exempt.AutomaticGrowth, r.hasResizedByItself()):
-	default:
-		r.failf(check.SubscribersStay, "%s was closed without a recent fault: %v", c.name, err)
+	if !c.mayFail(err) {
+		c.run.failf(check.SubscribersStay, "%s was closed without a recent fault: %v", c.name, err)
 	}
 	c.lost = true
 	c.end()
 }
 
-// wasDisturbed reports whether a fault has been in force within a time. A change of the cluster may cause moves at any later time,
-// and a throttled cluster may take any time to catch up, so the faults of such plans count until the cluster is idle.
-func (r *run) wasDisturbed(within time.Duration) bool {
-	since := r.world.Now() - within
-	if r.isThrottled() {
-		since = 0
+// mayFail reports whether a connection has a valid reason to be closed or refused now.
+func (c *connection) mayFail(err error) bool {
+	r, since := c.run, max(c.run.world.Now()-serviceLimit, 0)
+	cutOwnLink := func(s *plan.Strike) bool {
+		return s.Kind == plan.CutClient && c.server == actors.ClientBit|actors.NodeID(s.Struck) && s.At+s.For >= since
 	}
-	strikeLasted := func(s *plan.Strike) bool { return s.At+s.For >= since || s.Kind.Family() == plan.Growth }
+	wasDisturbed := r.wasDisturbed(since) || slices.ContainsFunc(r.struck, cutOwnLink)
+	return c.isDenied(err) || r.excuses(exempt.MovedShardChannel, c.hasMovedChannel()) || r.excuses(exempt.SubscriberAfterFault, wasDisturbed)
+}
+
+// wasDisturbed reports whether the servers have been disturbed since a time. A change of leader is no disturbance.
+func (r *run) wasDisturbed(since time.Duration) bool {
+	strikeLasted := func(s *plan.Strike) bool {
+		return s.At+s.For >= since && disturbsServers(s.Kind) && s.Kind != plan.Transfer
+	}
 	absenceLasted := func(a plan.Absence) bool { return a.From > 0 && (a.To == 0 || a.To >= since) }
-	return r.pushes.lastExit > max(since, 0) || slices.ContainsFunc(r.struck, strikeLasted) || slices.ContainsFunc(r.plan.Absent, absenceLasted)
+	return r.pushes.disturbedAt > since || slices.ContainsFunc(r.struck, strikeLasted) || slices.ContainsFunc(r.plan.Absent, absenceLasted)
+}
+
+// watchDisturbances records the events after which subscribers may be disconnected. Each lasts until the running replicas have
+// caught up.
+func (r *run) watchDisturbances() {
+	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked, sim.Restarted), func(e *sim.Event) {
+		if !e.Node.IsClient() {
+			r.pushes.disturbedAt = e.At
+		}
+	})
+	r.world.Observe(sim.KindsOf(sim.Shown, sim.Sent), func(e *sim.Event) {
+		applied, _ := e.Message.(Applied)
+		if _, hasFetched := e.Message.(snapshot.Fetched); !e.Node.IsClient() && (hasFetched || applied.Entry.Kind == raft.Membership) {
+			r.pushes.disturbedAt = e.At
+		}
+	})
+	consensus, committed := r.monitor.consensus, map[int]int{}
+	r.monitor.polls = append(r.monitor.polls, func() {
+		for p := range r.partitions() {
+			isBehind := func(n actors.NodeID) bool {
+				return r.world.Up(n) && consensus.AppliedBy(groupAt(p), check.Node(n)) < committed[p]
+			}
+			if slices.ContainsFunc(r.holdersOf(p), isBehind) && r.wasDisturbed(max(r.world.Now()-electionTimeout, 0)) {
+				r.pushes.disturbedAt = r.world.Now()
+			}
+			committed[p] = consensus.Committed(groupAt(p))
+		}
+	})
+}
+
+// hasMovedChannel reports whether a shard channel of the connection has moved. Its node may know of a change of the layout
+// only some time after that change has ended.
+func (c *connection) hasMovedChannel() bool {
+	newest, first := c.run.layout(), committedLayout{Layout: c.run.places.Placement()}
+	for _, l := range slices.Backward(slices.Concat([]committedLayout{first}, c.run.pushes.layouts)) {
+		if slices.ContainsFunc(c.shardChannels, func(name string) bool { return l.Locate([]byte(name)) != newest.Locate([]byte(name)) }) {
+			return true
+		}
+		if !l.Changing() && l.at < c.openedAt-serviceLimit {
+			break
+		}
+	}
+	return false
 }
 
 // startPushes starts the workloads that the plan has.
@@ -157,10 +214,8 @@ func (r *run) startPushes() {
 	if w.Publishing+w.Tracking+w.Notifications == 0 {
 		return
 	}
-	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) {
-		r.pushes.lastExit = e.At
-		r.endConnections(e.Node)
-	})
+	r.world.Observe(sim.KindsOf(sim.Crashed, sim.Halted, sim.Panicked), func(e *sim.Event) { r.endConnections(e.Node) })
+	r.watchDisturbances()
 	if w.Publishing+w.Notifications > 0 {
 		r.watchMessages()
 	}
@@ -186,7 +241,7 @@ func (r *run) startPushes() {
 
 func (r *run) watchMessages() {
 	r.pushes.messages = check.NewMessages(r.world.Now, r.addViolation)
-	r.monitor.contract.Messages = r.pushes.messages
+	r.monitor.contract.Messages, r.pushes.messages.Exemptions = r.pushes.messages, &r.exemptions
 }
 
 // repeat calls f until the faults end. The rate is the given fraction of the rate of the threads' operations.
@@ -264,7 +319,7 @@ func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
 		return shard == (kind == pubsub.Shard) &&
 			(slices.Contains(names, channel) || (kind == pubsub.Pattern && slices.Contains(channels, channel)))
 	}
-	c.Subscribe(kind, names, func(err error) {
+	c.request(kind, names, func(err error) {
 		switch {
 		case err != nil:
 			c.refused(err)
@@ -277,10 +332,19 @@ func (c *connection) subscribe(kind pubsub.Kind, names ...string) {
 	})
 }
 
+// request asks for subscriptions.
+func (c *connection) request(kind pubsub.Kind, names []string, done func(error)) {
+	if kind == pubsub.Shard {
+		c.shardChannels = append(c.shardChannels, names...)
+	}
+	c.Subscribe(kind, names, done)
+}
+
 // refused closes a connection whose request has failed.
 func (c *connection) refused(err error) {
-	if errors.Is(err, pubsub.ErrLevel) && !c.run.elastic() {
-		c.run.failf(check.SubscribersStay, "%s was refused: %v", c.name, err)
+	lacksLevel := errors.Is(err, pubsub.ErrLevel) && c.run.elastic()
+	if !c.ended && !c.run.excuses(exempt.BelowFeatureLevel, lacksLevel) && (errors.Is(err, pubsub.ErrLevel) || !c.mayFail(err)) {
+		c.run.failf(check.SubscribersStay, "%s was refused without a recent fault: %v", c.name, err)
 	}
 	c.close()
 }
@@ -342,6 +406,9 @@ func receivers(r store.Result) int {
 func (r *run) checkPushes() {
 	var rule string
 	var behind error
+	earliest, latest, isKnown := r.clockRange(0, r.world.Now())
+	clockError := latest - earliest - r.world.Now()
+	awaitsFlush := r.excuses(exempt.ClockErrors, r.pushes.notifying && !isKnown)
 	caughtUp := func() bool {
 		behind = nil
 		for _, c := range r.pushes.connections {
@@ -350,7 +417,7 @@ func (r *run) checkPushes() {
 					rule, behind = check.SubscribersCatchUp, s.Missing()
 				}
 			}
-			if c.watcher != nil && behind == nil {
+			if c.watcher != nil && behind == nil && !awaitsFlush {
 				rule, behind = check.SubscribersCatchUp, c.watcher.Missing()
 			}
 			if c.cache != nil && behind == nil {
@@ -363,10 +430,18 @@ func (r *run) checkPushes() {
 		r.world.RunUntil(r.over, longestCachedTTL)
 	}
 	if r.pushes.expiring > 0 {
-		r.world.RunUntil(r.over, longestWatchedTTL*time.Millisecond)
+		r.world.RunUntil(r.over, longestWatchedTTL*time.Millisecond+clockError)
 	}
-	if limit := healLimit + r.extraTime(); !r.eventually(limit, caughtUp) {
-		r.failf(rule, "%v, %v after healing", behind, limit)
+	catchUp := func() {
+		if limit := healLimit + r.extraTime(); !r.eventually(limit, caughtUp) {
+			r.failf(rule, "%v, %v after healing", behind, limit)
+		}
+	}
+	catchUp()
+	if awaitsFlush { // a flush empties the caches, so they were checked first
+		r.insist(check.Progress, router.Everywhere, store.Op{Kind: store.Clear, OnlyDB: true}, store.OK)
+		awaitsFlush = false
+		catchUp()
 	}
 	for _, c := range slices.Clone(r.pushes.connections) {
 		c.close()
@@ -389,10 +464,8 @@ func (r *run) checkPushDrills() {
 		return
 	}
 	var steps []step
-	if r.plan.Work.Publishing > 0 && len(r.clients) > 1 {
-		steps = append(steps, step{"quiet client", (*drill).quietClient})
-	}
 	if r.plan.Work.Publishing > 0 {
+		steps = append(steps, step{"quiet client", (*drill).quietClient})
 		steps = append(steps, step{"counted receivers", (*drill).countedReceivers}, step{"subscribed failover", (*drill).subscribedFailover})
 	}
 	if r.plan.Work.Tracking > 0 {

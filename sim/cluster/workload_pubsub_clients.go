@@ -42,7 +42,7 @@ func (r *run) subscribeBriefly(chance *sim.Stream) {
 	if chance.Chance(0.3) {
 		c.subscribeAtRandom(chance)
 	} else {
-		c.Subscribe(pubsub.Kind(chance.IntN(3)), unusedChannels(chance.IntN(100), 1+chance.IntN(60)), nil)
+		c.request(pubsub.Kind(chance.IntN(3)), unusedChannels(chance.IntN(100), 1+chance.IntN(60)), nil)
 	}
 	r.world.After(chance.Between(time.Millisecond, 500*time.Millisecond), c.close)
 }

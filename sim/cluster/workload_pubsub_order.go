@@ -10,10 +10,10 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/exempt"
-	"github.com/understudy-kv/understudy/sim/plan"
 )
 
 // Announcers increment counters and publish messages, with single calls or in pipelines, in one partition or in
@@ -26,6 +26,8 @@ const (
 	announcerStream = publisherStream + 1
 	// messagesPerCall is more messages than any call publishes.
 	messagesPerCall = 4
+	// timeTolerance is the error of the wall clocks up to which TIME must rise.
+	timeTolerance = store.MaxTimeLead * time.Microsecond / 3
 )
 
 var counters = []string{"counter-0", "counter-1", "counter-2", "counter-3"}
@@ -33,9 +35,10 @@ var counters = []string{"counter-0", "counter-1", "counter-2", "counter-3"}
 // announcers is the state of the announcers' workload.
 type announcers struct {
 	calls     int64
-	delivered uint64                  // the announcements of all hubs together, because a router needs a single counter
-	lives     map[actors.NodeID]int   // how often each client has crashed
-	preceding map[string]counterValue // keyed by the payload of the message that was published after the value was reached
+	delivered uint64                   // the announcements of all hubs together, because a router needs a single counter
+	lives     map[actors.NodeID]int    // how often each client has crashed
+	levels    map[actors.NodeID]uint64 // the highest feature level that the process of each client has been sent
+	preceding map[string]counterValue  // keyed by the payload of the message that was published after the value was reached
 }
 
 // A counterValue is the value that a counter has reached, with the number of flushes before it.
@@ -47,13 +50,15 @@ type counterValue struct {
 
 // An announcement is one call of an announcer.
 type announcement struct {
-	run      *run
-	client   actors.Ref
-	number   int64 // in the order of submission
-	sent     time.Duration
-	flushes  int
-	counters []string
-	payloads []string
+	run     *run
+	client  actors.Ref
+	number  int64 // in the order of submission
+	sent    time.Duration
+	flushes int
+	// keepsOrder is the result of [run.keepsMessageOrder] when the call was submitted.
+	keepsOrder bool
+	counters   []string
+	payloads   []string
 }
 
 // countScript increments its keys, runs the command that is given in its arguments, and returns TIME and the counters.
@@ -64,8 +69,16 @@ redis.call(unpack(ARGV))
 return results`))
 
 func (r *run) startAnnouncers() {
-	r.pushes.announcers = announcers{lives: map[actors.NodeID]int{}, preceding: map[string]counterValue{}}
-	r.world.Observe(sim.KindsOf(sim.Crashed), func(e *sim.Event) { r.pushes.lives[e.Node]++ })
+	r.pushes.announcers = announcers{lives: map[actors.NodeID]int{}, levels: map[actors.NodeID]uint64{}, preceding: map[string]counterValue{}}
+	r.world.Observe(sim.KindsOf(sim.Crashed), func(e *sim.Event) {
+		r.pushes.lives[e.Node]++
+		delete(r.pushes.levels, e.Node)
+	})
+	r.world.Observe(sim.KindsOf(sim.Received), func(e *sim.Event) {
+		if m, isMap := e.Message.(wire.ClusterMap); isMap && e.To.Name == clientName {
+			r.pushes.levels[e.Node] = max(r.pushes.levels[e.Node], m.Level)
+		}
+	})
 	r.repeat("announcer", r.plan.Work.Publishing/2, r.announceAtRandom)
 	r.repeat("write and announce", r.plan.Work.Publishing/4, r.writeAndAnnounce)
 }
@@ -76,11 +89,21 @@ func (r *run) announceAtRandom(chance *sim.Stream) {
 	for range 1 + chance.IntN(2)*chance.IntN(4) {
 		r.pushes.calls++
 		a := &announcement{run: r, client: client, number: r.pushes.calls, sent: r.world.Now(), flushes: r.pushes.messages.Flushes()}
+		a.keepsOrder = r.keepsMessageOrder(client.Node)
 		ops := a.draw(chance)
 		store.SetDB(ops, counterDB)
 		calls = append(calls, &router.Call{Ops: ops, Stream: announcerStream, Pipelined: true, Ordered: true, Timeout: usualTimeout, Done: a.done})
 	}
 	r.world.Send(client, router.Submit{Calls: calls})
+}
+
+// keepsMessageOrder reports whether a client and all servers know of the feature level at which rounds order their messages.
+func (r *run) keepsMessageOrder(client actors.NodeID) bool {
+	if r.level >= store.CorrectionLevel {
+		return true
+	}
+	isBehind := func(n actors.NodeID) bool { return r.fleet.probes.processes[n].m.Level < store.CorrectionLevel }
+	return r.pushes.levels[client] >= store.CorrectionLevel && r.allPartitionsHave(store.CorrectionLevel) && !slices.ContainsFunc(r.servers, isBehind)
 }
 
 // draw returns a single message, a script or a transaction.
@@ -121,7 +144,7 @@ func (a *announcement) drawMessage(chance *sim.Stream) store.Op {
 // done reports the sequence numbers of a finished call's messages to the checks.
 func (a *announcement) done(c *router.Call) {
 	failed := slices.ContainsFunc(c.Results, func(r store.Result) bool { return r.Code != store.OK })
-	if c.Err != nil || failed || a.run.level < store.CorrectionLevel {
+	if c.Err != nil || failed || a.run.excuses(exempt.BelowFeatureLevel, !a.keepsOrder) {
 		return
 	}
 	connection := fmt.Sprintf("client %v with a crash count of %d", a.client.Node, a.run.pushes.lives[a.client.Node])
@@ -133,7 +156,7 @@ func (a *announcement) done(c *router.Call) {
 		}
 		at := check.Place{Sequence: fmt.Sprintf("%s with a flush count of %d", key, a.flushes), Number: numbers[i]}
 		places = append(places, at)
-		if microseconds != 0 && a.run.clocksAgree() {
+		if microseconds != 0 && !a.run.excuses(exempt.UnequalClocks, !a.run.clocksWithin(timeTolerance, a.sent)) {
 			a.run.pushes.messages.TimeRead(at, microseconds)
 		}
 	}
@@ -163,17 +186,6 @@ func (a *announcement) parse(c *router.Call) (microseconds int64, numbers []int6
 		return 0, nil
 	}
 	return numbers[0], numbers[1:]
-}
-
-// clocksAgree reports whether the wall clocks of the servers stay so close to each other that TIME must rise.
-func (r *run) clocksAgree() bool {
-	const tolerance = store.MaxTimeLead * time.Microsecond / 3
-	movesClock := func(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
-	farOff := func(c plan.ClockSkew) bool {
-		drift := r.world.Now() / 1_000_000 * time.Duration(c.Drift)
-		return c.Offset.Abs()+drift.Abs() > tolerance
-	}
-	return !slices.ContainsFunc(r.plan.Strikes, movesClock) && !slices.ContainsFunc(r.plan.Clocks, farOff)
 }
 
 // writeAndAnnounce increments a counter, and publishes through any client when that is acknowledged.

@@ -46,13 +46,16 @@ func (r *run) watchSessions() {
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)
 	q.LevelOf = func(g check.Group) uint64 { return r.monitor.newest[g].Summary().Level }
-	q.Epoch, q.ClockError, q.Partitions = raft.StampOf(r.world.Epoch()), r.clockError(), r.plan.Cluster.Partitions
-	q.KeysMove = r.plan.Resizes()
+	q.Epoch, q.ClockError, q.Partitions = raft.StampOf(r.world.Epoch()), storeTick, r.plan.Cluster.Partitions
+	q.KeysMove, q.Exemptions = r.plan.Resizes(), &r.exemptions
+	if w := &r.plan.Work; w.Expiring+w.Extended+w.Databases > 0 {
+		q.WallClocks = r.wallClocks
+	}
 	r.sessions, r.monitor.contract.Sequential = sessions{check: q, monitor: r.monitor, threads: r.threads}, q
 }
 
-// endSessions stops following the logs when the workload is over. Later checks use commands that the model does not
-// support.
+// endSessions stops following the logs when the workload and the last backup are over. Later checks use commands
+// that the model does not support.
 func (r *run) endSessions() { r.monitor.contract.Sequential = nil }
 
 // drawSession decides whether the operations that the thread is about to submit are calls of its session.

@@ -194,21 +194,21 @@ func (d *drill) invalidationsAt(n actors.NodeID) {
 		e := c.read(op(store.Get), func(call *router.Call) {
 			d.run.world.Send(d.run.clients[1], router.Submit{Calls: []*router.Call{call}})
 		})
-		d.expect(d.run.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
+		d.require(d.run.waitFor(func() bool { return e.replied }, healLimit), check.CachesCoherent, "a tracked read before %s failed", cause)
 		change()
-		gone := func() bool { return !slices.Contains(c.cache.entries, e) }
-		d.expect(gone() || (limit > 0 && d.run.waitFor(gone, limit)), check.CachesCoherent,
-			"no invalidation came within %v of %s", limit, cause)
+		gone := func() bool { return c.lost || !slices.Contains(c.cache.entries, e) }
+		d.expectWithin(limit, gone, check.CachesCoherent, "no invalidation followed "+cause)
+		d.expect(!c.lost, check.SubscribersStay, "%s was closed after %s", c.name, cause)
 	}
 	before := c.hub.Announcements()
 	expect("a write", 0, func() { d.do(put) })
-	d.expect(c.cache.announced > before, check.AnnouncedWritesVisible, "an invalidation did not make sessions catch up")
-	d.expect(bytes.Equal(c.readCaughtUp(d, op(store.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
+	d.require(c.cache.announced > before, check.AnnouncedWritesVisible, "an invalidation did not make sessions catch up")
+	d.require(bytes.Equal(c.readCaughtUp(d, op(store.Get)), put.Value), check.AnnouncedWritesVisible, "a session missed a write after its invalidation")
 	expect("a flush", 0, func() { d.do(store.Op{Kind: store.Clear, DB: firstCachedDB, OnlyDB: true}) })
 	expect("a swap", 0, func() { d.do(store.Op{Kind: store.Swap, DB: firstCachedDB, OtherDB: firstCachedDB + 1}) })
 	d.do(expiring)
 	expect("an expiry", healLimit, func() {})
-	if followers := d.followers(); len(followers) > 0 {
+	if followers := d.followers(); !d.lacks(len(followers) == 0) {
 		expect("a write to a new leader", healLimit, func() {
 			d.changeLeader(followers[0])
 			d.do(put)

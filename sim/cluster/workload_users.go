@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
@@ -71,7 +72,7 @@ func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
 		return
 	}
 	p := &usersProcess{node: n, started: r.world.Now(), knewUsers: c.Map.UsersVersion > 0}
-	judged := c.Map.Elastic() && n != r.monitor.onOldCopy && !r.disksHit.wiped[n]
+	judged := c.Map.Elastic() && !r.hasOutdatedDisk(n)
 	if judged {
 		p.committed = r.newestMap().UsersVersion
 	}
@@ -103,7 +104,7 @@ func (r *run) checkUsers(p *usersProcess, users directory.Users, admission direc
 		problem = fmt.Sprintf("has a user list of length %d that is not version %d", len(users.List), users.Version)
 	case users.Version < p.version:
 		problem = fmt.Sprintf("went back from version %d of the users to version %d", p.version, users.Version)
-	case admission == directory.Admitted && !p.served && users.Version < p.committed && !blind:
+	case admission == directory.Admitted && !p.served && users.Version < p.committed && !r.excuses(exempt.AssumedNoUsers, blind):
 		problem = fmt.Sprintf("began to serve with version %d of the users, but version %d was committed before it started", users.Version, p.committed)
 	default:
 		return

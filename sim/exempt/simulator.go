@@ -19,8 +19,14 @@ var (
 	})
 	HandoverUnderFault = simulator(Row{
 		Name: "handover-under-fault", Checks: "leavers-hand-over",
-		Reason: "A stopping node may find no successor during a fault other than a crash. The exemption ends 5 s after a cut, a clog, a " +
-			"pause or a slow disk. After other faults, which may leave damage or change the members, it lasts for the run.",
+		Reason: "A stopping node may find no successor during a fault of any server's links, disk, CPU or clock rate, or during " +
+			"another transfer of leadership. The exemption ends 5 s after the fault.",
+		Manual: "operations.md#stop-and-restart",
+	})
+	HandoverDuringChange = simulator(Row{
+		Name: "handover-during-change", Checks: "leavers-hand-over",
+		Reason: "A stopping node may keep a group that is changing its members, repairing a replica, or catching up after a fault. The " +
+			"exemption ends 5 s after the group's running members have caught up.",
 		Manual: "operations.md#stop-and-restart",
 	})
 	InterruptedHandover = simulator(Row{
@@ -46,7 +52,8 @@ var (
 	})
 	ExplainedRefusal = simulator(Row{
 		Name: "explained-refusal", Checks: "leaders-take-work",
-		Reason: "A refusal for a full disk or a locked key does not count, because the checks of disk space and locks bound it.",
+		Reason: "A leader may refuse a command for as long as a disk is full, its key is locked, or the partition lacks its feature " +
+			"level. The checks of disk space, locks and levels bound those times.",
 		Manual: "guarantees.md#what-errors-mean",
 	})
 	ElectedDuringRead = simulator(Row{
@@ -65,15 +72,10 @@ var (
 			"an acknowledged write, and linearizability checks the results.",
 	})
 	ForgottenSession = simulator(Row{
-		Name: "forgotten-session", Checks: "calls-are-tried-to-the-end waiters-keep-order eviction-makes-room",
-		Reason: "A call whose session or reply a store has forgotten may end early with an unknown outcome. A drill then repeats the " +
-			"write once, or ends.",
+		Name: "forgotten-session", Checks: "calls-are-tried-to-the-end waiters-keep-order",
+		Reason: "A call whose session or reply a store has forgotten may end early with an unknown outcome. If that call is a waiter, " +
+			"the check of the waiters' order ends.",
 		Manual: "guarantees.md#what-errors-mean",
-	})
-	AbandonedReply = simulator(Row{
-		Name: "abandoned-reply", Checks: "exactly-once",
-		Reason: "A store may discard the reply to a pop once its session has been idle for 30 s. The pop must still not run again.",
-		Manual: "guarantees.md#popped-jobs",
 	})
 	FinalRefusal = simulator(Row{
 		Name: "final-refusal", Checks: "calls-are-tried-to-the-end",
@@ -97,38 +99,47 @@ var (
 		Manual: "limits.md#backpressure",
 	})
 	MovingKeys = simulator(Row{
-		Name:   "moving-keys",
-		Checks: "linearizability sync-catches-up pools-read-their-writes streams-keep-order clients-rest-too",
-		Reason: "In a plan in which keys can move, scans, freshness and the order of pipelines are checked for each key instead of each " +
-			"partition. A client cannot know which keys share a partition.",
-		Manual: "limits.md#changes-of-the-partition-count",
+		Name: "moving-keys", Checks: "linearizability sync-catches-up pools-read-their-writes",
+		Reason: "A scan may read each key at a different moment if its keys move meanwhile, or lie in two partitions. A session that " +
+			"has not yet seen the move of a key may read it in its former partition. That read must still follow every Sync and pooled " +
+			"write of that key, but not those of other keys.",
+		Manual: "guarantees.md#consistency",
 	})
 	RefusedWrite = simulator(Row{
 		Name: "refused-write", Checks: "linearizability",
-		Reason: "In a plan with limited memory or volumes, any write may be refused for lack of them. It must then have no effect.",
+		Reason: "If memory or volumes are limited, this check accepts that a write is refused for lack of them, provided that it has " +
+			"no effect. The checks of availability, memory and disk space decide whether refusals are justified.",
 		Manual: "operations.md#memory-limit",
 	})
 	UnsureWatch = simulator(Row{
 		Name: "unsure-watch", Checks: "linearizability",
-		Reason: "A watch of an absent key may fail without a write if a store may have forgotten its removals. That holds with small " +
-			"limits, an older release or a drill, and outside database 0.",
+		Reason: "A watch of an absent key may fail without a write, because a store may not know that the key has stayed absent. That " +
+			"holds in the databases that clients swap, for a watch that began below feature level 18, and with scaled thresholds or " +
+			"limited memory or volumes.",
 		Manual: "redis.md#transactions",
 	})
 	VersionAfterMove = simulator(Row{
-		Name: "version-after-move", Checks: "linearizability sequential-consistency",
+		Name: "version-after-move", Checks: "linearizability sequential-consistency moved-keys-are-intact",
 		Reason: "After a SWAPDB of its database, a move may raise the version of a key. For linearizability, the exemption ends when a " +
-			"read has seen the new version.",
+			"read has seen the new version. The check of sessions leaves these versions to that check.",
 		Manual: "limits.md#changes-of-the-partition-count",
 	})
 	ClockErrors = simulator(Row{
-		Name: "clock-errors", Checks: "keys-expire-on-time expired-keys-are-removed eviction-makes-room",
-		Reason: "If the errors of the wall clocks add up to 20 s, a key with a TTL may expire at any time. From 5 s, the ages of keys " +
-			"are not checked. Deadlines outlive the error that set them, so this lasts for the run.",
+		Name: "clock-errors", Checks: "keys-expire-on-time expired-keys-are-removed subscribers-catch-up",
+		Reason: "While a wall clock is wrong by 30 s or more, and for a minute afterwards, a key with a TTL may expire at any time. A " +
+			"deadline from that time may lie beyond the run, so the remaining keys are flushed. A smaller error shifts expiry by no " +
+			"more than that error.",
 		Manual: "guarantees.md#expiry",
+	})
+	UnequalClocks = simulator(Row{
+		Name: "unequal-clocks", Checks: "script-time-rises eviction-makes-room",
+		Reason: "TIME need not rise for a script during which a wall clock is wrong by more than a third of a second. Eviction need " +
+			"not prefer old keys if a clock is wrong by 5 s during the drill.",
 	})
 	TrustedWrongClocks = simulator(Row{
 		Name: "trusted-wrong-clocks", Checks: "stamps-keep-time",
-		Reason: "Timestamps may follow wrong clocks after the first minute, or if most clocks are wrong before the first entry.",
+		Reason: "Timestamps may run as far ahead as the wall clocks of a group's majority have. Unless those clocks were wrong before " +
+			"the group's first entry, that takes a minute. Timestamps never fall again.",
 		Manual: "guarantees.md#expiry",
 	})
 	LateConfirmation = simulator(Row{
@@ -140,32 +151,67 @@ var (
 		Name: "late-pop", Checks: "jobs-are-kept",
 		Reason: "If a pop runs after healing, the 15 s in which its job must return start then.",
 	})
-	LateBackup = simulator(Row{
-		Name: "late-backup", Checks: "backups-are-complete backups-are-consistent",
-		Reason: "A backup that ends more than 20 s after healing is read, but not compared with the model, which has stopped following " +
-			"the logs.",
+	BackupContents = simulator(Row{
+		Name: "backup-contents", Checks: "backups-are-consistent archives-restore",
+		Reason: "A backup may keep or drop data whose deadline some log had passed when the backup ended. The model cannot compare the " +
+			"members of a HyperLogLog, or geohashes.",
+	})
+	LargeStep = simulator(Row{
+		Name: "large-step", Checks: "steps-run-if-decided locks-are-kept",
+		Reason: "The replay of a round does not compare very long values, expiring hash fields, or the keys of a step that changes " +
+			"whole databases. It tests the locks of only the first keys of a step. Linearizability still checks what clients see.",
 	})
 	FlushedCounter = simulator(Row{
 		Name: "flushed-counter", Checks: "announced-writes-are-visible",
 		Reason: "A counter may be lower than its message announced if a flush has run since.",
 	})
+	FlushedDeadline = simulator(Row{
+		Name: "flushed-deadline", Checks: "subscribers-catch-up",
+		Reason: "A key that was written before a flush need not announce its expiry, unless some subscriber has received that event.",
+	})
+	UncountedReceivers = simulator(Row{
+		Name: "uncounted-receivers", Checks: "receivers-are-counted",
+		Reason: "During the workload, PUBLISH may report too few receivers, because it does not wait for a node that is slow or cut " +
+			"off. The drills require the exact number.",
+		Manual: "pubsub.md#differences-from-redis",
+	})
 	SubscriberAfterFault = simulator(Row{
 		Name: "subscriber-after-fault", Checks: "subscribers-stay",
-		Reason: "A subscriber may be disconnected until 20 s after a fault. After a change of the cluster, or with small limits, moves " +
-			"and catch-ups may come at any later time.",
+		Reason: "A subscriber may be disconnected or refused during a fault of a server or of its own link. The same holds when a " +
+			"group changes its members or a replica fetches a snapshot, because a new replica lacks earlier messages. The exemption " +
+			"ends 10 s after the fault has ended and the running replicas have caught up.",
 		Manual: "pubsub.md#when-subscribers-are-disconnected",
 	})
-	LaggingSubscriber = simulator(Row{
-		Name: "lagging-subscriber", Checks: "subscribers-stay",
-		Reason: "A subscriber may fall behind and be disconnected in a plan with slow CPUs, lost packets, or small feeds, mailboxes or " +
-			"bandwidth.",
+	MovedShardChannel = simulator(Row{
+		Name: "moved-shard-channel", Checks: "subscribers-stay",
+		Reason: "A subscriber may be disconnected if one of its shard channels has moved. That includes a change of the partitions " +
+			"that ended up to 10 s before it connected, of which its node may learn late.",
 		Manual: "pubsub.md#when-subscribers-are-disconnected",
 	})
 	AutomaticGrowth = simulator(Row{
-		Name: "automatic-growth", Checks: "subscribers-stay leaders-stay",
-		Reason: "Leaders and shard channels may move without a fault, if nodes join a new cluster or an automatic partition count " +
-			"changes.",
+		Name: "automatic-growth", Checks: "leaders-stay",
+		Reason: "Leaders may move without a fault, if nodes join a new cluster or an automatic partition count changes.",
 		Manual: "partitions.md#change-the-count",
+	})
+	BelowFeatureLevel = simulator(Row{
+		Name:   "below-feature-level",
+		Checks: "linearizability messages-keep-their-order subscribers-stay minority-contained disk-is-limited memory-is-limited",
+		Reason: "Until a client and the servers know of the feature level that offers it, a feature is neither used nor required. That " +
+			"concerns the order of pipelines and messages across partitions, pops across partitions, long values, subscriptions, and " +
+			"limits on scripts.",
+		Manual: "releases.md#releases-and-feature-levels",
+	})
+	AssumedNoUsers = simulator(Row{
+		Name: "assumed-no-users", Checks: "users-are-current",
+		Reason: "A node that has never seen a user may begin to serve without the users, if the directory group does not answer in " +
+			"time. It must use them once it has learned of them.",
+		Manual: "users.md#when-changes-take-effect",
+	})
+	BoundedSearch = simulator(Row{
+		Name: "bounded-search", Checks: "linearizability",
+		Reason: "Clients abandon a key once four of its writes have an unknown outcome, and a family of keys once more than four " +
+			"writes overlap. They stop swapping and flushing after two unknown outcomes. Each such write doubles the search for a " +
+			"valid order.",
 	})
 )
 
@@ -188,9 +234,11 @@ var (
 			"last 10 s, and calls may time out.",
 		Manual: "guarantees.md#availability",
 	})
-	SmallLimits = simulator(Row{
-		Name: "small-limits", Checks: "availability",
-		Reason: "With limits below those of production, each pause may last 10 s, and calls may time out.",
+	SmallVolumes = simulator(Row{
+		Name: "small-volumes", Checks: "availability",
+		Reason: "If volumes are small, each pause may last 10 s, and calls may time out, because writes wait while snapshots free " +
+			"space.",
+		Manual: "limits.md#disk-space",
 	})
 	ThrottledCatchUp = simulator(Row{
 		Name: "throttled-catch-up", Checks: "availability",
@@ -210,8 +258,8 @@ var (
 	})
 	AbsenceNeedsMajority = simulator(Row{
 		Name: "absence-needs-majority", Checks: "availability minority-contained",
-		Reason: "A lasting fault is skipped if some group would have no healthy majority, or if a change of members may need every " +
-			"node.",
+		Reason: "A lasting fault is skipped, and a write beside it may fail, if some group would have no healthy majority. It is also " +
+			"skipped while a change of members may need every node, and after a node has lost its disk or its record of disk IDs.",
 		Manual: "guarantees.md#tolerated-failures",
 	})
 	FlappingSubscriber = simulator(Row{
@@ -220,11 +268,8 @@ var (
 	})
 	CallersWithoutRoom = simulator(Row{
 		Name: "callers-without-room", Checks: "availability",
-		Reason: "In a plan with limited memory or volumes, no client waits for jobs or messages, because a full node may refuse them.",
-	})
-	SlowHealthyNodes = simulator(Row{
-		Name: "slow-healthy-nodes", Checks: "minority-contained",
-		Reason: "A write may take 15 s instead of 5 s if lost or late packets, slow links or slow CPUs also affect the healthy nodes.",
+		Reason: "A client stops waiting for a job or a message that was refused for lack of memory or disk space. Another client, " +
+			"which adds data, checks such refusals.",
 	})
 	RefusalBesideFullDisk = simulator(Row{
 		Name: "refusal-beside-full-disk", Checks: "availability",
@@ -273,8 +318,8 @@ var (
 	})
 	DamagedFile = simulator(Row{
 		Name: "damaged-file", Checks: "recovery what-is-sent-is-kept status-is-true logs-are-compacted",
-		Reason: "On a disk that the harness has damaged, a snapshot may be corrupt, or be deleted during a transfer. Until its replica " +
-			"is repaired, the snapshot may also be missing, and the replica's status is not compared.",
+		Reason: "A snapshot that the harness has damaged may be unreadable, or be deleted during a transfer. Until a damaged replica " +
+			"is repaired, its snapshot may also be missing, and its status is not compared.",
 		Manual: "troubleshooting.md#damage",
 	})
 	WipedMember = simulator(Row{
@@ -282,25 +327,26 @@ var (
 		Reason: "A member whose disk was wiped must never take part again, so it need not catch up.",
 		Manual: "troubleshooting.md#lost-disk",
 	})
+	OutdatedDisk = simulator(Row{
+		Name: "outdated-disk", Checks: "one-map-per-epoch users-are-current levels-are-kept",
+		Reason: "The maps, users and feature level of a process are not checked if it has started on an empty disk or an old copy. " +
+			"Other checks require that it takes no part.",
+		Manual: "guarantees.md#failures-that-are-not-tolerated",
+	})
 	ShieldedNode = simulator(Row{
 		Name: "shielded-node", Checks: "old-copies-fall-silent",
 		Reason: "A node that cannot know of another node's later runs is cut off from that node's old copy, which it would mistake for " +
 			"the original.",
 		Manual: "guarantees.md#failures-that-are-not-tolerated",
 	})
-	ReadAtOldCopy = simulator(Row{
-		Name: "read-at-old-copy", Checks: "old-copies-fall-silent",
-		Reason: "A node on an old copy of its disk may answer one more round of reads after another node has contacted it.",
-		Manual: "guarantees.md#failures-that-are-not-tolerated",
-	})
 	RealFiles = simulator(Row{
-		Name: "real-files", Checks: "recovery",
-		Reason: "The offline read before each start is skipped on real files.",
+		Name: "real-files", Checks: "recovery old-copies-fall-silent",
+		Reason: "On real files, the offline read before each start is skipped, and no node gets an old copy of its disk.",
 	})
 	LastCopy = simulator(Row{
 		Name: "last-copy", Checks: "recovery",
-		Reason: "A disk is neither damaged nor lost if a group could lose its last intact copy or its majority. Plans with a fixed map " +
-			"and changes of members omit all damage.",
+		Reason: "A disk is neither damaged nor lost, and the replication factor does not fall below three, if a group could then lose " +
+			"its last intact copy or its majority. Plans with a fixed map and changes of members omit all damage.",
 		Manual: "guarantees.md#failures-that-are-not-tolerated",
 	})
 )
@@ -346,6 +392,11 @@ var (
 		Name: "postponed-compaction", Checks: "journals-are-compacted",
 		Reason: "A journal gets 6 s to be compacted, because it keeps entries for 5 s after a backup's last read.",
 	})
+	LargestEntry = simulator(Row{
+		Name: "largest-entry", Checks: "journals-are-compacted",
+		Reason: "The largest entry of each group may exceed the journal's limit. The snapshots that its append has caused may not " +
+			"cover it, and the journal asks again only after it has grown.",
+	})
 	ArchiveBehind = simulator(Row{
 		Name: "archive-behind", Checks: "journals-are-compacted",
 		Reason: "A journal may grow twice as much while it keeps entries that the archive lacks.",
@@ -360,10 +411,6 @@ var (
 		Name: "unrecorded-snapshot", Checks: "status-is-true logs-are-compacted",
 		Reason: "The status of a replica is not compared while its journal is recording a new snapshot.",
 	})
-	LargeStores = simulator(Row{
-		Name: "large-stores", Checks: "logs-within-share",
-		Reason: "Logs may hold a tenth of the size of their stores, if that exceeds their share.",
-	})
 	UnsyncedEntries = simulator(Row{
 		Name: "unsynced-entries", Checks: "logs-within-share",
 		Reason: "Entries that are not durable yet do not count, because one command of a plan may exceed the whole share.",
@@ -373,26 +420,30 @@ var (
 		Reason: "Below feature level 4, a group need not tolerate a failure during its repair, because those releases drop the dead " +
 			"owner first.",
 	})
-	DeposedLeader = simulator(Row{
-		Name: "deposed-leader", Checks: "ready-means-one-may-stop",
-		Reason: "A replica may become ready although it is behind, if it has caught up with a leader that does not know that it was " +
-			"deposed.",
-		Manual: "cluster.md#readiness",
-	})
 )
 
 // Drills.
 var (
 	ElectionInDrill = simulator(Row{
 		Name: "election-in-drill", Checks: Drills,
-		Reason: "An election that the drill did not cause voids its expectations about time and order, but not those about the results " +
-			"of commands.",
+		Reason: "If an election that the drill did not cause has delayed or reordered something, the rest of that drill is skipped. " +
+			"Results must still be right, and late replies, elements and invalidations must still arrive.",
 		Manual: "guarantees.md#failover",
 	})
 	SlowSyncInDrill = simulator(Row{
 		Name: "slow-sync-in-drill", Checks: Drills,
-		Reason: "A sync of more than 50 ms voids the drill's expectations about time and order, but not those about the results of " +
-			"commands.",
+		Reason: "A sync of more than 50 ms during a drill excuses the same delays as an election, and no wrong result.",
+	})
+	OutlastedSession = simulator(Row{
+		Name: "outlasted-session", Checks: "eviction-makes-room",
+		Reason: "A plan may shorten sessions so much that a write outlasts its session while it waits for eviction. Its outcome is " +
+			"then unknown, and the drill repeats it once. Only such a repeat may push a job twice.",
+		Manual: "guarantees.md#what-errors-mean",
+	})
+	SampledDrill = simulator(Row{
+		Name: "sampled-drill", Checks: Drills,
+		Reason: "To save time, the outage of the directory group and the report of a cut link run in a quarter of the plans, and the " +
+			"jump of all clocks in half. The drills of slow rounds run only with transfers.",
 	})
 	SessionAtClockJump = simulator(Row{
 		Name: "session-at-clock-jump", Checks: "progress",
@@ -412,8 +463,8 @@ var (
 	})
 	SteadyDrill = simulator(Row{
 		Name: "steady-drill", Checks: Drills,
-		Reason: "Drills run without very late packets. The drill of a slow master also removes the rare long syncs, which would be real " +
-			"stalls on a slow disk.",
+		Reason: "Drills run without very late packets. The drill of a slow master also removes the rare long syncs, which would be " +
+			"real stalls on a slow disk. While disks are slow, it lets Raft move the leader, but not the master.",
 	})
 	DrillLacksPrecondition = simulator(Row{
 		Name: "drill-lacks-precondition", Checks: Drills,
@@ -426,8 +477,8 @@ var (
 			"size.",
 	})
 	FailedPreparation = simulator(Row{
-		Name: "failed-preparation", Checks: "waiters-are-served waiters-keep-order memory-is-limited",
-		Reason: "The rest of a drill is skipped if one of its writes fails, as small sessions, memory or volumes can cause.",
+		Name: "failed-preparation", Checks: "waiters-are-served waiters-keep-order memory-is-limited caches-are-coherent",
+		Reason: "A step of a drill is skipped if the call that prepares it fails, as small sessions, memory or volumes can cause.",
 	})
 	TwoLimits = simulator(Row{
 		Name: "two-limits", Checks: "disk-is-limited space-is-reclaimed eviction-makes-room",
@@ -475,18 +526,14 @@ var (
 		Reason: "A fault may have no effect if it is scheduled fewer than eight times, or if it needs a leader, a spare node, a second " +
 			"node or data on a disk.",
 	})
-	StackedSlowdown = simulator(Row{
-		Name: "stacked-slowdown", Checks: Vacuous,
-		Reason: "A slow disk is not slowed down again, because two slowdowns would exceed every timeout.",
+	StackedDiskFault = simulator(Row{
+		Name: "stacked-disk-fault", Checks: Vacuous,
+		Reason: "A disk that is already slow is not slowed down again, because two slowdowns would exceed every timeout. A full disk " +
+			"is not filled again.",
 	})
 	NoFlushes = simulator(Row{
 		Name: "no-flushes", Checks: "linearizability",
 		Reason: "A plan with streams or jobs has no FLUSHALL, because the checks of those workloads need their data to stay.",
-	})
-	NoWatchedExpiry = simulator(Row{
-		Name: "no-watched-expiry", Checks: "expiry-is-announced",
-		Reason: "A plan with clock jumps gives no TTL to the keys of keyspace notifications, because a jump may move the deadline " +
-			"beyond the run.",
 	})
 	WindowForDistance = simulator(Row{
 		Name: "window-for-distance", Checks: "availability progress convergence",
@@ -566,6 +613,11 @@ var (
 		Name: "late-memory-reports", Checks: "moves-fit-in-memory", Placement: true,
 		Reason: "While keys spread in a full cluster, a node may exceed its allowance by a sixteenth, because the coordinator's reports " +
 			"lack the last two rounds.",
+	})
+	GrowthWithoutRelief = simulator(Row{
+		Name: "growth-without-relief", Checks: "partition-changes-end moves-end memory-is-limited disk-is-limited", Placement: true,
+		Reason: "A full cluster that grows need not accept writes again unless the placement relieves every node by 5%. Keys need not " +
+			"spread if they cannot fit.",
 	})
 )
 

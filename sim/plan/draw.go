@@ -24,8 +24,7 @@ func Exemptions(s Scenario, seed sim.Seed) []string {
 
 func draw(s Scenario, seed sim.Seed, exemptions *exempt.Tally) Plan {
 	if s.Join != (Range{}) {
-		exemptions.Note(exempt.CombinedScenario)
-		s = s.join(seed)
+		s = s.join(seed, exemptions)
 	}
 	d := drawing{seed: seed, exemptions: exemptions, plan: Plan{
 		Format: Format, Scenario: s.Name, Seed: seed, Duration: s.Duration, Network: s.Network,
@@ -482,7 +481,7 @@ func shuffle[T any](list []T, s *sim.Stream) []T {
 // join merges two or three other scenarios, which the seed selects, into one. The result has everything that any of
 // them asks for, because a bug may need the late messages of one scenario and the elections of another. Where they
 // conflict, the first scenario wins. It also provides the workload.
-func (s Scenario) join(seed sim.Seed) Scenario {
+func (s Scenario) join(seed sim.Seed, exemptions *exempt.Tally) Scenario {
 	d := drawing{seed: seed}
 	parts := slices.Clone(s.Joinable)
 	shuffle(parts, seed.Stream("join"))
@@ -498,7 +497,9 @@ func (s Scenario) join(seed sim.Seed) Scenario {
 		whole.add(p)
 	}
 	whole.Name += " of " + strings.Join(names, ", ")
+	asked := whole
 	whole.limitJoined()
+	exemptions.Excuses(exempt.CombinedScenario, whole.Cluster != asked.Cluster || whole.Workload != asked.Workload || whole.Sizes != asked.Sizes)
 	// Half of the plans omit some features, as in a swarm. The others have all features, but no more faults per second
 	// than one of the merged scenarios.
 	if whole.Swarm = seed.Stream("join swarm").Chance(0.5); !whole.Swarm {
