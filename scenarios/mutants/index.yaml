@@ -11,6 +11,16 @@
   scenarios: [calm]
   checks: [linearizability]
 
+# Bugs next to exemptions
+- id: EX01
+  bug: a move disconnects the subscribers of all shard channels
+  scenarios: [automatic-counts, changing-rules, moving-channels]
+  checks: [subscribers-stay]
+- id: EX02
+  bug: a node that has replaced another does not hand over its groups
+  scenarios: [replaced-nodes]
+  checks: [leavers-hand-over]
+
 # Catch-ups
 - id: CU01
   bug: a leader trims a backlog to the memory for trailing entries
