@@ -121,6 +121,7 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 		m.checkBackgroundWork(e, result, first)
 		if first {
 			m.monitor.rounds.EntryCommitted(m.group, e, result)
+			m.monitor.recordUpload(m.group, e)
 		}
 	case first:
 		m.monitor.mapCommitted(m.node, m.Read(nil, e.Stamp))

@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
 	"github.com/understudy-kv/understudy/ring"
@@ -128,6 +129,43 @@ func (r *run) sessionBytes(g check.Group) int {
 	return 0
 }
 
+// uploadSessions records the write sessions in which a group has committed the pieces of large commands.
+type uploadSessions struct {
+	used   map[uint64]raft.Stamp // the last entry of each session
+	newest raft.Stamp            // the group's last command
+}
+
+func (o *monitor) recordUpload(g check.Group, e raft.Entry) {
+	if !o.limitedDisks || e.Kind != raft.Command {
+		return
+	}
+	if o.uploads[g] == nil {
+		o.uploads[g] = &uploadSessions{used: map[uint64]raft.Stamp{}}
+	}
+	u := o.uploads[g]
+	u.newest = e.Stamp
+	if id, bytes := store.UploadOf(e.Data); bytes > 0 || u.used[id] > 0 {
+		u.used[id] = e.Stamp
+	}
+}
+
+// uploadSessionBytes returns the space that a server needs for the sessions of finished uploads that have not expired.
+func (r *run) uploadSessionBytes(n actors.NodeID) (sum int64) {
+	const bytesPerSession = 32 // in a snapshot, without pieces and with an empty reply
+	for p := range r.partitions() {
+		u := r.monitor.uploads[groupAt(p)]
+		if u == nil || !r.monitor.consensus.Configuration(groupAt(p)).Has(check.Node(n)) {
+			continue
+		}
+		for _, used := range u.used { // any order: it is a sum
+			if time.Duration(u.newest-used) <= sessionTTL(r.plan) {
+				sum += bytesPerSession
+			}
+		}
+	}
+	return sum
+}
+
 func (r *run) running() []actors.NodeID {
 	return slices.DeleteFunc(slices.Clone(r.servers), func(n actors.NodeID) bool { return !r.world.Up(n) })
 }
@@ -176,7 +214,10 @@ func (f *filling) empty() {
 	for _, n := range f.run.running() {
 		limit := f.run.volumeOf(n) / 3
 		reclaimed := func() bool { return f.run.disks[n].Used() <= limit }
-		if !f.run.whileCopying(func() bool { return f.run.eventually(healLimit+f.run.extraTime(), reclaimed) }) {
+		if f.run.whileCopying(func() bool { return f.run.eventually(healLimit+f.run.extraTime(), reclaimed) }) {
+			continue
+		}
+		if !f.run.excuses(exempt.UploadSessions, f.run.disks[n].Used() <= limit+f.run.uploadSessionBytes(n)) {
 			f.run.failf(check.SpaceReclaimed, "node %v still uses %d bytes of disk space %v after all keys were deleted",
 				n, f.run.disks[n].Used(), healLimit)
 		}

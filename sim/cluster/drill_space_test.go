@@ -240,3 +240,28 @@ func publishFor(f *filling, d time.Duration, burst, messageBytes int) (refused i
 	}
 	return refused
 }
+
+// The sessions of uploads are excused only on their own servers, and only until they expire.
+func TestUploadSessionBytes(t *testing.T) {
+	p := plan.Draw(leaderCrashes, 1)
+	p.Strikes, p.Duration, p.Cluster.Partitions = nil, time.Millisecond, 1
+	p.Limits = plan.Limits{Volume: 1 << 20, Message: 200, Session: 10_000}
+	f := &filling{run: newRun(p)}
+	f.run.build(nil)
+	defer f.run.world.Close()
+	f.run.world.RunUntil(f.run.over, 5*time.Second)
+	expect := func(n actors.NodeID, want int64, after string) {
+		t.Helper()
+		if got := f.run.uploadSessionBytes(n); got != want {
+			t.Errorf("%d bytes are excused on node %v after %s, want %d", got, n, after, want)
+		}
+	}
+	f.put(ways[:1], 10, fillingKey(0))
+	expect(1, 0, "a short write")
+	f.put(ways[:1], 1000, fillingKey(1), fillingKey(2))
+	expect(1, 64, "two uploads")
+	expect(99, 0, "two uploads to other nodes")
+	f.run.world.RunUntil(f.run.over, 2*sessionTTL(p))
+	f.put(ways[:1], 10, fillingKey(0))
+	expect(1, 0, "their sessions have expired")
+}

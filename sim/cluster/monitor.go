@@ -37,7 +37,8 @@ type monitor struct {
 	latestClocks map[actors.NodeID]raft.Stamp // the latest time that each wall clock has shown before a jump
 	irregular    map[actors.NodeID]func()     // ends the exemption of each server whose clocks drift too much
 
-	limitedDisks bool // volumes can fill up
+	limitedDisks bool                            // volumes can fill up
+	uploads      map[check.Group]*uploadSessions // only if volumes can fill up
 
 	world       *sim.World
 	consensus   *check.Consensus
@@ -98,6 +99,7 @@ type monitor struct {
 func newMonitor(w *sim.World, snapshots snapshot.Config, report func(check.Violation)) *monitor {
 	o := &monitor{
 		keptForArchive: map[replicaName]bool{},
+		uploads:        map[check.Group]*uploadSessions{},
 		world:          w,
 		consensus:      check.NewConsensus(w.Now, report),
 		contract:       check.NewContract(w.Now, report),

@@ -485,6 +485,12 @@ var (
 		Reason: "The drills of full disks and of eviction are skipped if the other limit would refuse their writes first. The drill of " +
 			"full disks is also skipped if a later drill fills the cluster.",
 	})
+	UploadSessions = simulator(Row{
+		Name: "upload-sessions", Checks: "space-is-reclaimed",
+		Reason: "An empty node may use 32 more bytes for each large command whose write session has not expired. The session keeps a " +
+			"late copy of the command from running again.",
+		Manual: "limits.md#disk-space",
+	})
 	EnlargedVolume = simulator(Row{
 		Name: "enlarged-volume", Checks: "memory-is-limited expired-keys-are-removed expired-keys-stay-absent",
 		Reason: "The drills of memory and expiry enlarge a volume that cannot hold their data.",
