@@ -20,6 +20,13 @@ type memoryLimits struct {
 	equalized  bool // the large servers have the usual limit
 	small      []actors.NodeID
 	smallLimit int
+	formerMaps []formerMap // only in a live cluster with large servers
+}
+
+// A formerMap is a cluster map with the time at which its successor was committed.
+type formerMap struct {
+	ring.Map
+	until time.Duration
 }
 
 // memoryLimit returns the limit with which a server starts, given the usual limit.

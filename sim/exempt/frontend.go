@@ -158,7 +158,9 @@ var (
 	})
 	LargeNodes = frontEnd(Row{
 		Name: "large-nodes", Checks: "memory-limit-holds",
-		Reason: "A partition may hold twice the memory limit if all its replicas can be on nodes with that limit.",
+		Reason: "A partition may hold twice the memory limit while all its replicas are on nodes with that limit, and for one second " +
+			"afterwards. A new cluster begins with all partitions on its first node.",
+		Manual: "operations.md#memory-limit",
 	})
 )
 

@@ -1,6 +1,8 @@
 package simtest
 
 import (
+	"time"
+
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/cluster"
 )
@@ -18,6 +20,13 @@ func (c *Cluster) Nodes() (nodes []Node) {
 		}
 	})
 	return nodes
+}
+
+// OnLargeNodes reports whether, at some time in a period of the run, all replicas of a key's partition were on the nodes to
+// which the scenario's cluster.large gives twice the memory limit.
+func (c *Cluster) OnLargeNodes(key string, from, to time.Duration) (onLarge bool) {
+	c.driver.call(0, func() { onLarge = c.live.OnLargeServers([]byte(key), from, to) })
+	return onLarge
 }
 
 // KnowsSuccessor reports whether the node with that standalone address has a map that is newer than the epoch, and that names

@@ -64,6 +64,9 @@ type Config struct {
 	KeyMoves func(key string) []time.Time
 	// KnowsSuccessor, unless nil, reports whether the master that a Sentinel has named has since learned of its successor.
 	KnowsSuccessor func(standaloneAddress string, configEpoch uint64) bool
+	// OnLargeNodes, unless nil, reports whether only nodes with twice the memory limit held a key's partition at some time in
+	// a period.
+	OnLargeNodes func(key string, from, to time.Duration) bool
 	// Tally, unless nil, records the exemptions that apply. The caller of [Run] must not use it during the run.
 	*exempt.Tally
 	// Observe, unless nil, receives every call when it ends. It is not called concurrently, and must not block.

@@ -89,7 +89,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 		Pause: max(p.Duration, time.Second) / operationsPerClient, Bursts: blackbox.BurstsOf(p), Conditions: blackbox.ConditionsOf(p),
 		WaiterMoves: c.WaiterMoves, KeyMoves: c.KeyMoves, Faults: func() driver.Faults { return faultsOf(c, p) },
 		Refusals: func() map[string][]driver.Period { return refusalsOf(c) }, Tally: new(exempt.Tally),
-		KnowsSuccessor: c.KnowsSuccessor,
+		KnowsSuccessor: c.KnowsSuccessor, OnLargeNodes: c.OnLargeNodes,
 		Observe: func(call driver.Call) {
 			fmt.Fprintln(trace, call.Client, call.Command, int64(call.Began), int64(call.Ended), uint8(call.Outcome))
 			if *callsFlag {

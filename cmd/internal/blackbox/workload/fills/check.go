@@ -25,8 +25,9 @@ const fullnessDelay = time.Second
 // A fillHistory holds what one client has done, one command after the other.
 type fillHistory struct {
 	*exempt.Tally
-	memoryBytes, extraBytes int        // as in [driver.Conditions]
-	keys                    []*fillKey // in the order of their writes
+	memoryBytes  int                                           // as in [driver.Conditions]
+	onLargeNodes func(key string, from, to time.Duration) bool // as in [driver.Config]
+	keys         []*fillKey                                    // in the order of their writes
 }
 
 // A fillKey is a key that is written once.
@@ -62,14 +63,25 @@ func (h *fillHistory) check() (violations []check.Violation) {
 				held += earlier.bytes
 			}
 		}
-		isOver := key.write.OK() && h.memoryBytes > 0 && held > h.memoryBytes
-		if isOver && !h.Excuses(exempt.LargeNodes, held <= h.memoryBytes+h.extraBytes) {
+		if !key.write.OK() || h.memoryBytes == 0 || held <= h.memoryBytes {
+			continue
+		}
+		if limit := h.limitFor(key); !h.Excuses(exempt.LargeNodes, held <= limit) {
 			violations = append(violations, driver.NewViolation(MemoryLimitHolds, key.write.Ended,
 				"%s created %s, although its partition had held %d bytes for %v and the limit is %d",
-				key.kind, key.name, held, fullnessDelay, h.memoryBytes+h.extraBytes))
+				key.kind, key.name, held, fullnessDelay, limit))
 		}
 	}
 	return violations
+}
+
+// limitFor returns the memory limit that the write of a key had to respect. A node that has just received the partition may
+// not have reported its lower limit yet.
+func (h *fillHistory) limitFor(key *fillKey) int {
+	if h.onLargeNodes != nil && h.onLargeNodes(key.name, key.write.Began-fullnessDelay, key.write.Ended) {
+		return 2 * h.memoryBytes
+	}
+	return h.memoryBytes
 }
 
 func (k *fillKey) existedThroughout(from, until time.Duration) bool {

@@ -41,3 +41,26 @@ func TestFillHistories(t *testing.T) {
 		})
 	}
 }
+
+func TestLimitOfLargeNodes(t *testing.T) {
+	written := func(second time.Duration, bytes int) *fillKey {
+		at := second * time.Second
+		return &fillKey{bytes: bytes, write: driver.Result{Outcome: driver.Succeeded, Began: at, Ended: at + 1}}
+	}
+	untilFifthSecond := func(_ string, from, _ time.Duration) bool { return from <= 5*time.Second }
+	for _, test := range []struct {
+		name string
+		keys []*fillKey
+		want string
+	}{
+		{"within the large limit", []*fillKey{written(1, 200), written(3, 1)}, ""},
+		{"above the large limit", []*fillKey{written(1, 201), written(3, 1)}, MemoryLimitHolds},
+		{"just after a move to a usual node", []*fillKey{written(1, 101), written(6, 1)}, ""},
+		{"long after that move", []*fillKey{written(1, 101), written(7, 1)}, MemoryLimitHolds},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := fillHistory{memoryBytes: 100, onLargeNodes: untilFifthSecond, keys: test.keys}
+			drivertest.ExpectOnly(t, test.want, h.check())
+		})
+	}
+}

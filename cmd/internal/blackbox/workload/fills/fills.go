@@ -26,7 +26,7 @@ type fills struct {
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	f := &fills{capacity: cmp.Or(w.Conditions.MemoryBytes, w.Conditions.VolumeBytes)}
-	f.history = fillHistory{Tally: w.Tally, memoryBytes: w.Conditions.MemoryBytes, extraBytes: w.Conditions.ExtraMemoryBytes}
+	f.history = fillHistory{Tally: w.Tally, memoryBytes: w.Conditions.MemoryBytes, onLargeNodes: w.OnLargeNodes}
 	w.Spawn(driver.Options{Steady: true}, func(c *driver.Client) {
 		f.Client = c
 		for f.capacity > 0 && f.Working() {
