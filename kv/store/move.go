@@ -106,6 +106,9 @@ func (s *Store) exportRange(o *Op) Result {
 	export := RangeExport{
 		Next: next, Keys: len(records), Notifications: s.events.flags, Eviction: s.eviction.encoded, Redelivery: s.redelivery.encoded,
 	}
+	if s.level >= LimitsLevel {
+		export.LastTime = s.scripts.lastTime
+	}
 	export.Moved = field.GrowLong(export.Moved, s.estimateExport(records), nil)
 	var buffer []byte
 	for _, r := range records {
@@ -227,6 +230,9 @@ func (s *Store) setLayout(o *Op) Result {
 		s.setNotifications(flags)
 		s.setEviction(o.copiedEviction())
 		s.setRedelivery(o.copiedRedelivery())
+	}
+	if s.level >= LimitsLevel {
+		s.scripts.lastTime = max(s.scripts.lastTime, o.copiedLastTime())
 	}
 	for _, t := range &s.tables {
 		if t != nil {

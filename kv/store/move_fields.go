@@ -125,10 +125,12 @@ type RangeExport struct {
 	Eviction []byte
 	// Redelivery is its encoded setting of redelivery.
 	Redelivery []byte
+	// LastTime is its last result of TIME, in microseconds of Unix time. It is zero below [LimitsLevel].
+	LastTime int64
 }
 
 func (e RangeExport) result() Result {
-	r := Result{Code: OK, Value: e.Moved, Number: int64(e.Keys), Next: e.Next, Version: uint64(e.Notifications)}
+	r := Result{Code: OK, Value: e.Moved, Number: int64(e.Keys), Next: e.Next, Version: uint64(e.Notifications), Expiring: e.LastTime}
 	if len(e.Eviction) > 0 {
 		r.Values = [][]byte{e.Eviction}
 	}
@@ -141,7 +143,7 @@ func (e RangeExport) result() Result {
 // RangeExport decodes the result of an [ExportRange].
 func (r *Result) RangeExport() RangeExport {
 	return RangeExport{
-		Moved: r.Value, Keys: int(r.Number), Next: r.Next,
+		Moved: r.Value, Keys: int(r.Number), Next: r.Next, LastTime: r.Expiring,
 		Notifications: notify.Flags(r.Version), Eviction: slices.Concat(r.Values...), Redelivery: slices.Concat(r.Keys...),
 	}
 }
@@ -189,6 +191,15 @@ func (o Op) WithNotifications(flags notify.Flags) Op {
 func (o *Op) copiedNotifications() (flags notify.Flags, ok bool) {
 	return notify.Flags(o.Version - 1), o.Version != 0
 }
+
+// WithLastTime returns a [SetLayout] after which the results of TIME exceed a [RangeExport.LastTime].
+func (o Op) WithLastTime(last int64) Op {
+	o.Until = last
+	return o
+}
+
+// copiedLastTime is the inverse of [Op.WithLastTime].
+func (o *Op) copiedLastTime() int64 { return o.Until }
 
 // Layout returns the layout of a valid [SetLayout].
 func (o *Op) Layout() ring.Layout {

@@ -2,7 +2,7 @@ package store
 
 // The results of TIME rise within a partition, whether its scripts run in its log or in rounds. A round whose scripts
 // call TIME adds a [ReserveTime] to each of its steps. If a partition turns out to have returned a later time, the
-// round's next attempt continues from there.
+// round's next attempt continues from there. A move gives all its partitions the last result of any of them.
 
 // timeLock is the key of a [ReserveTime]. While it is locked, no other script advances the partition's TIME.
 var timeLock = []byte("\x00lock of time")

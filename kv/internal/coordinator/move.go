@@ -250,7 +250,7 @@ func (r *round) move(m move, goal ring.Resize) error {
 	}
 	settings := r.stepOf(0).exported() // an unused or new group lacks them
 	setLayout := m.keys.SetLayoutOp(layout).WithNotifications(settings.Notifications)
-	setLayout = setLayout.WithEviction(settings.Eviction).WithRedelivery(settings.Redelivery)
+	setLayout = setLayout.WithEviction(settings.Eviction).WithRedelivery(settings.Redelivery).WithLastTime(r.exportedTime())
 	orderMessages := order.Op(nil)
 	err = r.runEverywhere(m.span+m.abandoned, func(p int) (ops []store.Op) {
 		if p >= m.span {

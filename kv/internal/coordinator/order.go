@@ -12,16 +12,31 @@ import (
 // continueTime makes TIME continue after the results that the round's partitions have returned to other scripts. It
 // returns [store.Program.LastTime].
 func (r *round) continueTime() int64 {
-	now := r.time*1000 + (r.ctx.Now() - r.began).Microseconds()
 	for _, s := range r.used {
 		for i := max(len(s.results)-2, 0); i < len(s.results); i++ {
-			if last := s.results[i].LastTime(); s.ops[i].Kind == store.ReserveTime && last-now < store.MaxTimeLead {
+			if last := s.results[i].LastTime(); s.ops[i].Kind == store.ReserveTime && r.mayContinue(last) {
 				r.timeFloor = max(r.timeFloor, last)
 			}
 		}
 	}
 	r.program.ContinueTime(r.timeFloor)
 	return r.program.LastTime()
+}
+
+// mayContinue reports whether TIME should continue after a result, which it does not if a clock has been set back.
+func (r *round) mayContinue(last int64) bool {
+	now := r.time*1000 + (r.ctx.Now() - r.began).Microseconds()
+	return last-now < store.MaxTimeLead
+}
+
+// exportedTime returns the last result of TIME in the partitions of a move. A key's new leader may have an earlier clock.
+func (r *round) exportedTime() (last int64) {
+	for _, s := range r.used {
+		if own := s.exported().LastTime; r.mayContinue(own) {
+			last = max(last, own)
+		}
+	}
+	return last
 }
 
 // addOrder completes the steps of an attempt. It takes the result of continueTime.

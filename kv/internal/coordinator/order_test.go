@@ -2,6 +2,8 @@ package coordinator_test
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,4 +65,34 @@ func TestShardMessagesKeepTheirOrderWhenTheCoordinatorFails(t *testing.T) {
 		w.Run(10 * time.Millisecond)
 		w.Crash(1)
 	})
+}
+
+func TestTimeRisesWhenAKeyMovesToAnEarlierClock(t *testing.T) {
+	w := newWorld(t)
+	for _, n := range []actors.NodeID{4, 5, 6} {
+		w.Clock(n).ShiftWall(800 * time.Millisecond)
+	}
+	w.Run(time.Second)
+	const text = "local t = redis.call('time') redis.call('set', KEYS[1], 1) return t[1] .. string.format('%06d', t[2])"
+	var script store.Translation
+	script.TranslateScript(store.NewScript([]byte(text)), [][]byte{[]byte("1"), []byte("a")}, false, false)
+	var last int64
+	for i := range 100 {
+		if i == 1 {
+			w.requestResize(4, 2)
+		}
+		done := false
+		call := &router.Call{Ops: slices.Clone(script.Ops), Done: func(*router.Call) { done = true }}
+		w.Send(client, router.Submit{Calls: []*router.Call{call}})
+		w.RunUntil(func() bool { return done }, time.Minute)
+		if call.Err != nil {
+			t.Fatal(call.Err)
+		}
+		now, _ := strconv.ParseInt(strings.Fields(string(call.Results[0].Value))[1], 10, 64)
+		if now <= last {
+			t.Fatalf("TIME has returned %d after %d", now, last)
+		}
+		last = now
+		w.Run(20 * time.Millisecond)
+	}
 }
