@@ -421,6 +421,18 @@ func (c *Consensus) Configuration(id Group) raft.Configuration {
 	return g.configurations[len(g.configurations)-1].configuration
 }
 
+// ConfigurationOn returns the newest configuration in the log of n if that is not committed yet, and otherwise the last committed one.
+func (c *Consensus) ConfigurationOn(id Group, n Node) raft.Configuration {
+	g := c.groups[id]
+	newest := g.configurations[len(g.configurations)-1]
+	if m := g.images[n]; m != nil && len(m.configurations) > 0 {
+		if own := m.configurations[len(m.configurations)-1]; own.index > newest.index {
+			newest = own
+		}
+	}
+	return newest.configuration
+}
+
 // Terms returns the number of terms in which the group was seen to have a leader.
 func (c *Consensus) Terms(id Group) int { return len(c.groups[id].leaders) }
 

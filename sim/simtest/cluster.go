@@ -36,6 +36,7 @@ type Cluster struct {
 	preemptions *sim.Stream
 	layouts     []layoutPeriod
 	routers     map[string]*router.Client // of the newest server at each standalone address
+	samples     []cluster.Sample
 
 	// Only the driver's goroutine may use the remaining fields.
 	user     actors.NodeID // the simulated machine on which the test runs
@@ -63,6 +64,9 @@ func open(t *testing.T, r *run, rec *recording) *Cluster {
 	c.live.World().Observe(sim.KindsOf(sim.Noted), c.tellFaults)
 	c.live.World().Observe(sim.KindsOf(sim.Marked), c.recordMoves)
 	c.live.World().Observe(sim.KindsOf(sim.SyncAsked, sim.SyncDone), c.stalls.observe)
+	if c.settings.Samples {
+		c.live.TakeSamples(c.keepSample)
+	}
 	for _, n := range c.live.Servers() {
 		c.addresses = append(c.addresses, cluster.RedisAddress(ring.NodeID(n)))
 		c.replicas = append(c.replicas, cluster.ReplicaAddress(ring.NodeID(n)))
