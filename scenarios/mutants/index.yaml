@@ -3974,3 +3974,8 @@
   scenarios: [long-keys]
   checks: [events-complete, caches-invalidated, invalidations-prompt]
   frontend: true
+- id: TM01
+  bug: a move leaves the last result of TIME behind
+  scenarios: [resized-backups, resized-archives]
+  checks: [script-time-rises]
+  frontend: true

@@ -8,7 +8,7 @@ const availability = "applications-served connections-kept master-kept"
 var (
 	OldLevelSkip = frontEnd(Row{
 		Name: "old-level-omits", Checks: Vacuous,
-		Reason: "A cluster that may be below the newest feature level gets no workload or command that needs that level.",
+		Reason: "Real processes that begin with an earlier release get no workload or command that needs the newest feature level.",
 	})
 	StaticSkip = frontEnd(Row{
 		Name: "static-cluster-omits", Checks: Vacuous,
@@ -18,25 +18,40 @@ var (
 		Name: "initial-data-omits", Checks: "keyspace-linearizable",
 		Reason: "The workloads that count all keys do not run in a cluster with initial data.",
 	})
+	ClockSkip = frontEnd(Row{
+		Name: "wrong-clocks-omit", Checks: "purges-exact twins-reply-alike",
+		Reason: "If a clock may be wrong, the workload of mass expiry does not run, and twins claim no stream entries by their idle " +
+			"time.",
+	})
+	RealSkip = frontEnd(Row{
+		Name: "real-processes-omit", Checks: "purges-exact drains-complete jobs-are-kept jobs-repeat-only-near-faults",
+		Reason: "On real processes, the workloads and workers that need exact timing do not run: mass expiry, long scripts, and " +
+			"workers that leave before a reply or read slowly.",
+	})
 	ScarcitySkip = frontEnd(Row{
 		Name: "scarce-resources-omit", Checks: Vacuous,
-		Reason: "Workloads that need ample memory, disk space or bandwidth do not run if the plan limits it. They would measure the " +
-			"limit instead of their feature.",
+		Reason: "Workloads that need ample memory, disk space or a short round trip do not run if the plan limits it, or run alone. " +
+			"They would measure the limit instead of their feature.",
 	})
 	FaultsSkip = frontEnd(Row{
 		Name: "faults-omit-laggards", Checks: "laggards-harm-nobody paused-clients-kept",
-		Reason: "Clients pause for minutes only in runs without faults and without limits on space, because those may close a " +
-			"connection or delay a job.",
+		Reason: "Clients pause for minutes only in simulations without faults, because a fault may close a connection or delay a job.",
 	})
 	ModeSkip = frontEnd(Row{
 		Name: "mode-omits", Checks: Vacuous,
-		Reason: "With `--pipeline-order key`, in strict cluster mode and during planned work, only the workloads that suit that mode " +
-			"run.",
+		Reason: "With `--pipeline-order key`, in strict cluster mode and during planned work, only the workloads and commands that " +
+			"suit that mode run.",
 	})
 	LeftToSimulator = frontEnd(Row{
 		Name: "left-to-simulator", Checks: "drills vacuous",
-		Reason: "A run with Redis clients omits its plan's drill, duplicated packets, real files, upgrades from a static cluster, " +
-			"faults of simulated clients and absences after healing. `sim run` covers those.",
+		Reason: "A run with Redis clients omits its plan's drill, duplicated packets, real files, short sessions, upgrades, faults of " +
+			"simulated clients and absences after healing. The scenario `large-cluster` does not run at all. `sim run` covers " +
+			"those.",
+	})
+	LateStart = frontEnd(Row{
+		Name: "late-start", Checks: "laggards-harm-nobody planned-pauses-short",
+		Reason: "The clients whose every command has a time limit begin three seconds after the cluster, when it has formed.",
+		Manual: "guarantees.md#availability",
 	})
 	DistantLogs = frontEnd(Row{
 		Name: "full-logs-at-a-distance", Checks: Vacuous,
@@ -72,21 +87,22 @@ var (
 	UnrepeatableCommands = frontEnd(Row{
 		Name: "unrepeatable-commands", Checks: "twins-reply-alike",
 		Reason: "Twins omit the commands whose effect depends on the moment at which they run, or that could create a key outside " +
-			"their family.",
+			"their family. Their scripts omit what a script cannot call, and `SPOP` if an error could hide its reply.",
 	})
 )
 
 // Errors and replies.
 var (
 	UnreadReplies = frontEnd(Row{
-		Name: "unread-replies", Checks: "errors-documented",
-		Reason: "With a reduced limit for unread replies, the error for that limit counts as a lost connection.",
+		Name: "unread-replies", Checks: "errors-documented connections-kept",
+		Reason: "With a reduced limit for unread replies, a node may close a connection with the error for that limit. The outcome of " +
+			"its commands is then unknown.",
 		Manual: "limits.md#closed-connections",
 	})
 	PipelineInParts = frontEnd(Row{
 		Name: "pipeline-in-parts", Checks: "errors-documented",
 		Reason: "The first command of a pipeline may return `CLUSTERDOWN` or `LOADING` although a later write succeeds, if the " +
-			"pipeline arrived in several packets.",
+			"pipeline arrived in several packets. The node cannot know that more commands follow.",
 		Manual: "redis.md#errors",
 	})
 	OverloadedPipeline = frontEnd(Row{
@@ -104,11 +120,6 @@ var (
 		Reason: "After a refusal, the remaining replies of that connection are not compared, because the refusal may have aborted a " +
 			"transaction.",
 	})
-	DroppedScripts = frontEnd(Row{
-		Name: "dropped-scripts", Checks: "replies-as-documented",
-		Reason: "A loaded script may be missing under a volume limit, or after a `SCRIPT FLUSH` with an unknown outcome.",
-		Manual: "scripts.md#the-script-cache",
-	})
 	CutScriptError = frontEnd(Row{
 		Name: "cut-script-error", Checks: "twins-reply-alike",
 		Reason: "An error that passes through a script is compared only up to the 16 KiB at which Lua cuts it.",
@@ -119,6 +130,11 @@ var (
 		Reason: "The numbers of `MEMORY USAGE`, `OBJECT IDLETIME` and `OBJECT FREQ` are estimates, and are not compared.",
 		Manual: "redis.md#differences-from-redis",
 	})
+	RoughTimes = frontEnd(Row{
+		Name: "rough-times", Checks: "twins-reply-alike twins-hold-alike",
+		Reason: "Twins run a command at different moments, so relative TTLs are compared only roughly, and the idle and delivery " +
+			"times of streams not at all. Nor is a reply of `DUMP` that contains such times.",
+	})
 	RepeatedLibraryChange = frontEnd(Row{
 		Name: "repeated-library-change", Checks: "libraries-linearizable",
 		Reason: "Loading the same text again, or deleting an absent library, may succeed or fail. Neither changes a library.",
@@ -127,12 +143,6 @@ var (
 	CommittedUserChange = frontEnd(Row{
 		Name: "committed-user-change", Checks: "errors-documented",
 		Reason: "A change of users may return the error that it is committed. It then counts as having taken effect.",
-		Manual: "users.md#when-changes-take-effect",
-	})
-	LostUsers = frontEnd(Row{
-		Name: "lost-users", Checks: "permissions-granted",
-		Reason: "A login may fail after a disk was damaged or the members have changed, because a node without its copy of the users " +
-			"starts without any.",
 		Manual: "users.md#when-changes-take-effect",
 	})
 	ForgottenRemovals = frontEnd(Row{
@@ -167,11 +177,15 @@ var (
 // Expiry, messages and caches.
 var (
 	WrongClocks = frontEnd(Row{
-		Name:   "wrong-clocks",
-		Checks: "expiry-is-punctual waits-end jobs-are-kept script-time-rises invalidations-prompt events-complete " + availability,
-		Reason: "Deadlines and pauses are not checked once a clock may be wrong. That lasts until the end of the run, because the " +
-			"cluster's time never goes back. A key without a TTL must still stay.",
+		Name: "wrong-clocks", Checks: "expiry-is-punctual invalidations-prompt events-complete script-time-rises jobs-are-kept",
+		Reason: "A deadline may be off by as much as the wall clocks have differed from each other and from the true time. `TIME` may " +
+			"go back by that much if it is above a second, and a job may return later by that much, up to 15 seconds. An error " +
+			"counts for a minute after its end, plus twice the lead of a clock that was ahead.",
 		Manual: "guarantees.md#expiry",
+	})
+	FastTimers = frontEnd(Row{
+		Name: "fast-timers", Checks: "waits-end",
+		Reason: "A blocking command may time out early by the fraction by which the fastest clock runs fast during its wait.",
 	})
 	UnremovedKeys = frontEnd(Row{
 		Name: "unremoved-keys", Checks: "purges-exact",
@@ -183,8 +197,9 @@ var (
 	})
 	BroadcastExpiry = frontEnd(Row{
 		Name: "broadcast-expiry", Checks: "caches-invalidated",
-		Reason: "A cache in `BCAST` mode need not hear of an expiry, because another client may have removed the TTL. Its entries " +
-			"must still be current.",
+		Reason: "A cache in `BCAST` mode need not hear of the expiry of a hash field, because another client's write may have removed " +
+			"its TTL. Nor need it hear of an expiry that wrong clocks may delay beyond the run. Its entries must still be " +
+			"current.",
 	})
 	LostRedirectTarget = frontEnd(Row{
 		Name: "lost-redirect-target", Checks: "errors-documented replies-as-documented",
@@ -192,22 +207,16 @@ var (
 		Manual: "pubsub.md#when-subscribers-are-disconnected",
 	})
 	NearFaults = frontEnd(Row{
-		Name: "near-faults",
-		Checks: "subscribers-connected subscribers-counted messages-complete invalidations-prompt replica-reads-recent " +
-			"permissions-enforced permissions-granted",
-		Reason: "What the manual guarantees only without faults is not required from the start of a fault until ten seconds after " +
-			"its end. Nor is it required on real processes, or on a network that loses or delays messages.",
+		Name: "near-faults", Checks: "subscribers-connected subscribers-counted messages-complete invalidations-prompt replica-reads-recent " +
+			"permissions-enforced permissions-granted waits-end",
+		Reason: "What the manual guarantees only without faults is not required from the start of a fault or an operator's command " +
+			"until ten seconds after its end. After a host was silent, that time is at least as long as the silence. Nor is it " +
+			"required on real processes, or if the plan loses, reorders or delays messages or slows machines throughout.",
 		Manual: "pubsub.md#order",
 	})
 	MovedChannel = frontEnd(Row{
 		Name: "moved-channel", Checks: "subscribers-connected",
 		Reason: "A subscriber may be disconnected within 100 ms of the move of one of its shard channels.",
-		Manual: "pubsub.md#when-subscribers-are-disconnected",
-	})
-	SlowStart = frontEnd(Row{
-		Name: "slow-start", Checks: "subscribers-connected queues-deliver-once",
-		Reason: "If journals open slowly, a subscription may time out before the first message is committed, and an abandoned pop " +
-			"may run late.",
 		Manual: "pubsub.md#when-subscribers-are-disconnected",
 	})
 )
@@ -218,11 +227,6 @@ var (
 		Name: "drained-pop", Checks: "waits-end",
 		Reason: "A pop behind other commands of its pipeline may time out early while its node is stopping.",
 		Manual: "limits.md#draining-clients",
-	})
-	CrowdedWaiters = frontEnd(Row{
-		Name: "crowded-waiters", Checks: "waiters-served-in-order",
-		Reason: "A client that waits on very many keys may be overtaken, and so may the other clients of its queues.",
-		Manual: "redis.md#blocking",
 	})
 	MovedWaiter = frontEnd(Row{
 		Name: "moved-waiter", Checks: "waiters-served-in-order",
@@ -235,21 +239,22 @@ var (
 			"fault.",
 		Manual: "redis.md#blocking",
 	})
-	DeletedStream = frontEnd(Row{
-		Name: "deleted-stream", Checks: "waits-end",
-		Reason: "The consumer of a deleted stream may get the error for a deleted group, because its node's read of the key's type " +
-			"can fail.",
-	})
 	JobNearFault = frontEnd(Row{
 		Name: "job-near-fault", Checks: "jobs-repeat-only-near-faults",
 		Reason: "A received job may return to its queue if its pop began within five seconds after a fault, or ended within a second " +
-			"before one.",
+			"before one. A node that stays down or cut off counts only when that begins and ends. Planned work is no fault.",
+		Manual: "queues.md#what-no-server-can-prevent",
+	})
+	SlowConfirmation = frontEnd(Row{
+		Name: "slow-confirmation", Checks: "jobs-repeat-only-near-faults",
+		Reason: "Where `busy-run` or `throttled-run` lets commands take seconds, a confirmation can take as long. A received job may " +
+			"then return if its pop ended within four seconds before a fault.",
 		Manual: "queues.md#what-no-server-can-prevent",
 	})
 	JobLostAgain = frontEnd(Row{
 		Name: "job-lost-again", Checks: "jobs-are-kept",
-		Reason: "A job may be absent for more than 15 seconds if another fault or unanswered pop may have taken it again. It must " +
-			"still return.",
+		Reason: "The 15 seconds within which a job must return begin again after an unanswered pop that may have taken it once more. " +
+			"They also begin again five seconds after a later fault begins or ends, or after a majority returns.",
 		Manual: "queues.md#what-no-server-can-prevent",
 	})
 	MemoryHogs = frontEnd(Row{
@@ -280,21 +285,11 @@ var (
 			"file.",
 		Manual: "backup-reference.md#resources-and-failures",
 	})
-	NoMemoryForBackup = frontEnd(Row{
-		Name: "no-memory-for-backup", Checks: "backups-succeed",
-		Reason: "A healed cluster may refuse a backup for which its node has no memory.",
-		Manual: "backup-reference.md#with-redis-cli",
-	})
 	DownReplicas = frontEnd(Row{
 		Name: "down-replicas", Checks: "slots-converge",
 		Reason: "`WAIT` may count one replica less than a master lists for each node that is down, because it reports the lowest " +
 			"count of all partitions.",
 		Manual: "redis.md#differences-from-redis",
-	})
-	FullDiskAtWait = frontEnd(Row{
-		Name: "full-disk-at-wait", Checks: "slots-converge",
-		Reason: "`WAIT` may miss replicas under a volume limit, if no workload empties the cluster at the end of the run.",
-		Manual: "operations.md#full-disk",
 	})
 	StaticReplicaLists = frontEnd(Row{
 		Name: "static-replica-lists", Checks: "slots-converge",
@@ -314,16 +309,22 @@ var (
 
 // Availability.
 var (
-	UnhealthyPlan = frontEnd(Row{
-		Name: "unhealthy-plan", Checks: availability,
-		Reason: "Availability is not checked if no node is ever healthy: with more than 1% packet loss, slow links, disks or " +
-			"machines, or tiny limits.",
+	LossyNetwork = frontEnd(Row{
+		Name: "lossy-network", Checks: availability,
+		Reason: "Availability is not checked while every link loses more than 1% of its packets, because no majority is healthy then.",
+		Manual: "guarantees.md#availability",
+	})
+	SlowHardware = frontEnd(Row{
+		Name: "slow-hardware", Checks: availability,
+		Reason: "A link or a disk that takes more than 50 ms, and a machine that takes more than 200 µs for each step, is unhealthy. " +
+			"The other nodes must serve if they are a majority.",
 		Manual: "guarantees.md#availability",
 	})
 	UnformedCluster = frontEnd(Row{
 		Name: "unformed-cluster", Checks: availability,
-		Reason: "The guarantee begins when a new cluster is ready. Its first six seconds are not checked, and if faults interrupt " +
-			"its growth from one node, it gets three more seconds after their end.",
+		Reason: "The guarantee begins when a new cluster is ready. In its first six seconds, nodes may close connections and change " +
+			"the master. If faults interrupt its growth from one node, availability is checked from three seconds after their " +
+			"end.",
 		Manual: "guarantees.md#availability",
 	})
 	OneWayStatic = frontEnd(Row{
@@ -336,29 +337,26 @@ var (
 		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",
 	})
 	WideFault = frontEnd(Row{
-		Name: "wide-fault", Checks: availability,
-		Reason: "Availability is not checked while a fault cuts off one server after another, or hits a client.",
+		Name: "wide-fault", Checks: availability + " jobs-repeat-only-near-faults",
+		Reason: "Every node counts as failing while the fault `swizzle` cuts off one server after another, or while a fault hits a " +
+			"client of real processes.",
 	})
 	DamagedDisk = frontEnd(Row{
 		Name: "damaged-disk", Checks: availability,
-		Reason: "A node with a damaged journal or snapshot counts as unhealthy for the rest of the run, because clients cannot see " +
-			"when it is repaired. The other nodes must serve.",
+		Reason: "A node with a damaged journal or snapshot counts as unhealthy until its last replica is repaired. The other nodes " +
+			"must serve.",
 		Manual: "guarantees.md#tolerated-failures",
 	})
-	ChangedMembers = frontEnd(Row{
-		Name: "changed-members", Checks: availability,
-		Reason: "Availability is not checked after a change of members, replicas, roles or releases, because clients cannot see " +
-			"which nodes then form a majority.",
+	UnseenRecovery = frontEnd(Row{
+		Name: "unseen-recovery", Checks: availability + " jobs-repeat-only-near-faults",
+		Reason: "The harness cannot see the voters and repairs of real processes. It checks no availability there after a change of " +
+			"members, and a node that was damaged or told to leave counts as failing until the run ends. Simulations have no such " +
+			"exemption.",
 	})
 	ShortTimeout = frontEnd(Row{
 		Name: "short-timeout", Checks: "applications-served",
-		Reason: "If the run shortens the nodes' timeout to a second or less, requests may get error replies, and a slow node may " +
-			"serve nobody.",
-	})
-	FullMemory = frontEnd(Row{
-		Name: "full-memory-ballast", Checks: "applications-served",
-		Reason: "Requests may fail until six seconds after the data that filled the memory was deleted.",
-		Manual: "operations.md#memory-limit",
+		Reason: "If the run shortens the nodes' timeout to a second or less, a request that has taken that long may get an error. " +
+			"Nobody need be served while a node is slow, and for ten seconds afterwards.",
 	})
 	FullDiskPause = frontEnd(Row{
 		Name: "full-disk-pause", Checks: "applications-served",
@@ -367,8 +365,15 @@ var (
 	})
 	BusyRun = frontEnd(Row{
 		Name: "busy-run", Checks: "applications-served closed-clients-ignored planned-pauses-short",
-		Reason: "Only the ten seconds apply if commands can take seconds without a fault: on a simulated network that loses messages " +
-			"and never retransmits, on saturated real processes, and in planned work with the smallest log memory.",
+		Reason: "Commands can take seconds without a fault on saturated real processes, on a simulated network that loses messages, " +
+			"because it never retransmits them, and in planned work with the smallest log memory. Requests may then fail, and a " +
+			"node may notice a closed connection late. An application must still be served every ten seconds.",
+	})
+	ThrottledRun = frontEnd(Row{
+		Name: "throttled-run", Checks: "applications-served",
+		Reason: "Clients can saturate nodes whose plan has tiny limits for bandwidth, batches, queues or load. A request may then " +
+			"time out or get `OVERLOADED`. An application must still be served every ten seconds.",
+		Manual: "guarantees.md#what-errors-mean",
 	})
 	ShortCuts = frontEnd(Row{
 		Name: "short-cuts", Checks: "applications-served flapping-nodes-left",
@@ -382,15 +387,10 @@ var (
 			"because leaders send long entries several times.",
 	})
 	OrderedFailover = frontEnd(Row{
-		Name: "ordered-failover", Checks: availability,
-		Reason: "`SENTINEL FAILOVER` excuses one change of each Sentinel's answer, and the former master's closing of standalone " +
-			"connections until 2.5 seconds after the reply. While a node is slow, its duration is added to the allowed pause.",
-		Manual: "sentinel.md#move-the-master",
-	})
-	FailoverNearFault = frontEnd(Row{
-		Name: "failover-near-fault", Checks: "failovers-obeyed",
-		Reason: "The former master may return after `SENTINEL FAILOVER` while a node is slow, or within ten seconds of the start or " +
-			"end of a fault.",
+		Name: "ordered-failover", Checks: availability + " failovers-obeyed",
+		Reason: "`SENTINEL FAILOVER`, `node lead`, and draining, removing or avoiding the master each excuse one switch. Each " +
+			"Sentinel may change its answer once, and the former master may close its standalone connections until 2.5 seconds " +
+			"after the switch. While a node is slow, the duration of the switch is added to the allowed pause.",
 		Manual: "sentinel.md#move-the-master",
 	})
 	SlowMaster = frontEnd(Row{

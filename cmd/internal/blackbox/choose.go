@@ -20,13 +20,8 @@ type workloadKind struct {
 	run  func(*driver.Workload)
 	// wanted, unless nil, reports whether a plan tests this workload's feature. The workload then always runs.
 	wanted func(plan.Plan) bool
-	// possible, unless nil, reports whether the workload can run under the given conditions.
-	possible func(driver.Conditions) bool
-	// needs describes the required conditions, for error messages.
-	needs string
-	// omitted is the exemption for a run in which the workload is not possible, unless the feature level is the cause. It is nil if
-	// such a run has nothing for the workload to test.
-	omitted *exempt.Row
+	// needs are the conditions without which the workload cannot run.
+	needs []need
 	// allowsKeyOrder is set if the workload does not rely on the order of pipelined commands across keys.
 	allowsKeyOrder bool
 	// alone is set if the workload disturbs all others, for example by flushing their keys.
@@ -34,6 +29,25 @@ type workloadKind struct {
 	// last, unless nil, runs after all workloads have finished.
 	last func(*driver.Workload)
 }
+
+// A need is a condition that a workload requires.
+type need struct {
+	text  string // for error messages
+	isMet func(driver.Conditions) bool
+	// omitted is the exemption for a run that does not meet it. It is nil if such a run has nothing for the workload to test.
+	omitted *exempt.Row
+}
+
+// unmetNeed returns the first need of the workload that the conditions do not meet, or nil.
+func (kind workloadKind) unmetNeed(c driver.Conditions) *need {
+	if i := slices.IndexFunc(kind.needs, func(n need) bool { return !n.isMet(c) }); i >= 0 {
+		return &kind.needs[i]
+	}
+	return nil
+}
+
+// canRun reports whether the conditions meet the needs of a workload.
+func canRun(name string, c driver.Conditions) bool { return CheckChoice([]string{name}, c) == nil }
 
 // needsAllMemory reports whether the workload counts OOM replies as an outage, which other workloads could cause.
 func (kind workloadKind) needsAllMemory(c driver.Conditions) bool {
@@ -53,7 +67,7 @@ func Workloads() (names []string) {
 func Choose(p plan.Plan, conditions driver.Conditions, tally *exempt.Tally) (names []string) {
 	const aloneOdds = 12
 	noteOmissions(p, tally)
-	if tally.Excuses(exempt.ModeSkip, conditions.Planned && maySwitch(conditions)) { // other workloads pause clients and close their connections
+	if tally.Excuses(exempt.ModeSkip, conditions.Planned && canRun(switches.Name, conditions)) { // other workloads pause clients and close their connections
 		return []string{jobs.Name, switches.Name}
 	}
 	if tally.Excuses(exempt.ModeSkip, conditions.StrictCluster) { // the other workloads send any key to any Redis port
@@ -64,18 +78,18 @@ func Choose(p plan.Plan, conditions driver.Conditions, tally *exempt.Tally) (nam
 		others = 3
 	}
 	r := rand.New(rand.NewPCG(SeedOf(p), driver.HashOf("workloads")))
-	if conditions.MemoryBytes > 0 && mayRunApplications(conditions) && r.IntN(2) == 0 {
+	if conditions.MemoryBytes > 0 && canRun(ApplicationsWorkload, conditions) && r.IntN(2) == 0 {
 		return []string{ApplicationsWorkload}
 	}
 	drawn := 0
 	for _, i := range r.Perm(len(workloads)) {
 		switch kind := workloads[i]; {
-		case kind.possible != nil && !kind.possible(conditions):
-			if !tally.Excuses(exempt.OldLevelSkip, conditions.OldLevel) && kind.omitted != nil {
-				tally.Note(kind.omitted)
+		case kind.unmetNeed(conditions) != nil:
+			if row := kind.unmetNeed(conditions).omitted; row != nil {
+				tally.Note(row)
 			}
 		case tally.Excuses(exempt.ModeSkip, conditions.KeyOrder && !kind.allowsKeyOrder):
-		case kind.needsAllMemory(conditions):
+		case tally.Excuses(exempt.ScarcitySkip, kind.needsAllMemory(conditions)):
 		case kind.alone:
 			isDrawn := r.IntN(aloneOdds) == 0 && !p.Lasting.Enabled() // lasting faults need the applications
 			if isDrawn || (kind.wanted != nil && kind.wanted(p)) {
@@ -94,9 +108,12 @@ func Choose(p plan.Plan, conditions driver.Conditions, tally *exempt.Tally) (nam
 
 // noteOmissions records the parts of a plan that package simtest leaves out.
 func noteOmissions(p plan.Plan, tally *exempt.Tally) {
-	isOmitted := func(s plan.Strike) bool { return s.Target.Client != 0 || s.Kind == plan.Upgrade }
+	isOmitted := func(s plan.Strike) bool {
+		return s.Target.Client != 0 || s.Kind == plan.Upgrade || s.Kind == plan.Trial
+	}
 	outlastsHealing := len(p.Absent) > 0 && !p.Lasting.Enabled()
-	if p.Drill != "" || p.Network.Duplicate > 0 || p.Disk.Files != plan.ModelFiles || outlastsHealing || slices.ContainsFunc(p.Strikes, isOmitted) {
+	hasOwnSettings := p.Network.Duplicate > 0 || p.Disk.Files != plan.ModelFiles || p.Limits.Session > 0
+	if p.Drill != "" || hasOwnSettings || outlastsHealing || slices.ContainsFunc(p.Strikes, isOmitted) {
 		tally.Note(exempt.LeftToSimulator)
 	}
 	if slices.ContainsFunc(p.Absent, func(a plan.Absence) bool { return a.Kind == plan.Distant }) {
@@ -113,8 +130,8 @@ func CheckChoice(names []string, conditions driver.Conditions) error {
 		case !slices.Contains(names, kind.name):
 		case kind.alone && slices.ContainsFunc(names, isOther):
 			return fmt.Errorf("the workload %s disturbs other workloads, so it must run alone", kind.name)
-		case kind.possible != nil && !kind.possible(conditions):
-			return fmt.Errorf("the workload %s needs %s", kind.name, kind.needs)
+		case kind.unmetNeed(conditions) != nil:
+			return fmt.Errorf("the workload %s needs %s", kind.name, kind.unmetNeed(conditions).text)
 		case kind.needsAllMemory(conditions) && slices.ContainsFunc(names, isOther):
 			return fmt.Errorf("under a memory limit, the workload %s must run alone", kind.name)
 		}
@@ -141,11 +158,8 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		Filled:           p.Cluster.Fill > 0,
 		VolumeBytes:      p.Volume(),
 		WrongClocks:      len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
-		WrongClocksFrom:  wrongClocksFrom(p),
-		OldLevel:         slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == plan.RollBack }),
 		Planned:          p.Planned,
 		LongKeys:         p.Work.LongKeys,
-		SlowStart:        p.Disk.Open > 0,
 		Static:           !p.Elastic.Enabled(),
 		Sharded:          !p.Elastic.Enabled() && p.Cluster.Partitions > 1,
 		LargeBytes:       2 * cmp.Or(p.Limits.Message, productionPieceBytes),
@@ -153,20 +167,6 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 }
 
 func changesClock(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
-
-// wrongClocksFrom returns [driver.Conditions.WrongClocksFrom].
-func wrongClocksFrom(p plan.Plan) time.Duration {
-	if len(p.Clocks) > 0 {
-		return 0
-	}
-	from := driver.Endless
-	for _, s := range p.Strikes {
-		if changesClock(s) {
-			from = min(from, s.At)
-		}
-	}
-	return from
-}
 
 // extraMemoryOf returns [driver.Conditions.ExtraMemoryBytes]. A large server has twice the memory limit.
 func extraMemoryOf(p plan.Plan) int {

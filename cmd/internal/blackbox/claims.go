@@ -30,7 +30,7 @@ var claims = []claim{
 // ClaimsOf returns the guarantees for which a plan is made, and which only the workloads of this package check.
 func ClaimsOf(p plan.Plan) (texts []string) {
 	for _, c := range claims {
-		if c.aims(p) && CheckChoice([]string{c.workload}, ConditionsOf(p)) == nil {
+		if c.aims(p) && canRun(c.workload, ConditionsOf(p)) {
 			texts = append(texts, c.text)
 		}
 	}

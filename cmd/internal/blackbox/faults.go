@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/sim/cluster"
 	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -14,27 +15,16 @@ import (
 const formationTime = 3 * time.Second
 
 // FaultsOf describes what a plan has done to its cluster. Its strikes and absences must be those that were injected, with
-// their actual times and targets. The function address returns the [driver.Node.Address] of a node.
-func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
+// their actual times and targets. Only a simulated cluster has samples. The function address returns the [driver.Node.Address] of a node.
+func FaultsOf(p plan.Plan, seen []cluster.Sample, address func(node int) string) driver.Faults {
 	// The directory group has three replicas, or five in a cluster of at least five nodes.
 	const replicasForTwo = 5
-	faults := driver.Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2}
-	excuse := func(row *exempt.Row, from, to time.Duration) {
-		faults.List = append(faults.List, driver.Fault{Period: driver.Period{From: from, To: to}, Effect: driver.Unbounded, Exemption: row})
-	}
-	if !isHealthy(p) {
-		excuse(exempt.UnhealthyPlan, 0, driver.Endless)
-	}
-	if at := formedAt(p.Strikes); p.Elastic.Start == plan.FromInit && at > formationTime {
-		excuse(exempt.UnformedCluster, 0, at)
-	}
-	if !p.Elastic.Enabled() {
-		for _, period := range oneWayFaults(p) {
-			excuse(exempt.OneWayStatic, period.From, period.To)
-		}
-	}
+	faults := driver.Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2, List: conditionsAsFaults(p, address)}
 	for _, s := range p.Strikes {
 		faults.List = append(faults.List, effectsOf(s, address)...)
+		if seen == nil {
+			faults.List = append(faults.List, unseenEffectsOf(s, address)...)
+		}
 		if s.Kind == plan.Wipe {
 			faults.Lost = append(faults.Lost, address(s.Struck))
 		}
@@ -42,7 +32,44 @@ func FaultsOf(p plan.Plan, address func(node int) string) driver.Faults {
 	for _, a := range p.Absent {
 		faults.List = append(faults.List, effectsOfAbsence(a, p.Servers(), address)...)
 	}
+	samples(seen).addTo(&faults, p, address)
 	faults.TooFar = tooFarNodes(p, address)
+	return faults
+}
+
+// conditionsAsFaults returns the nodes, links and periods for which a plan expects no availability, although no fault hits them.
+func conditionsAsFaults(p plan.Plan, address func(node int) string) (faults []driver.Fault) {
+	const maxLoss, maxDelay, maxCost = 0.01, 50 * time.Millisecond, 200 * time.Microsecond
+	always := driver.Period{To: driver.Endless}
+	excuse := func(row *exempt.Row, period driver.Period) {
+		faults = append(faults, driver.Fault{Period: period, Effect: driver.Unbounded, Exemption: row})
+	}
+	if p.Network.Loss > maxLoss {
+		excuse(exempt.LossyNetwork, driver.Period{To: p.Duration})
+	}
+	if max(p.Network.Latency, p.Disk.Sync) > maxDelay {
+		excuse(exempt.SlowHardware, always)
+	}
+	for _, m := range p.Machines {
+		if m.Cost > maxCost {
+			faults = append(faults, driver.Fault{Period: always, Effect: driver.Impaired, Node: address(m.Node), Exemption: exempt.SlowHardware})
+		}
+	}
+	for _, link := range p.SlowLinks {
+		if link.Wait > maxDelay {
+			faults = append(faults, driver.Fault{
+				Period: always, Effect: driver.BrokenLink, Node: address(link.A), Peer: address(link.B), Lossy: true, Exemption: exempt.SlowHardware,
+			})
+		}
+	}
+	if at := formedAt(p.Strikes); p.Elastic.Start == plan.FromInit && at > formationTime {
+		excuse(exempt.UnformedCluster, driver.Period{To: at})
+	}
+	if !p.Elastic.Enabled() {
+		for _, period := range oneWayFaults(p) {
+			excuse(exempt.OneWayStatic, period)
+		}
+	}
 	return faults
 }
 
@@ -58,22 +85,6 @@ func tooFarNodes(p plan.Plan, address func(node int) string) map[string][]string
 		}
 	}
 	return tooFar
-}
-
-// isHealthy reports whether the nodes and links of a plan work about as well as in production while no fault hits them.
-func isHealthy(p plan.Plan) bool {
-	const maxLoss, maxDelay, maxOpen = 0.01, 50 * time.Millisecond, 500 * time.Millisecond
-	limits := p.Limits // these limits make work more frequent, but do not hold it up
-	limits.Snapshot, limits.Trailing, limits.Generation, limits.Segment, limits.Scale, limits.Headroom = 0, 0, 0, 0, 0, 0
-	limits.Effort, limits.Turn, limits.Message, limits.Tracked, limits.Moves = 0, 0, 0, 0, 0
-	limits.Memory = 0 // the applications know when the memory is full
-	if p.Cluster.Fill > 0 && p.Limits.Memory > 0 {
-		limits.Volume = 0 // only another program fills it
-	}
-	isDistant := func(l plan.SlowLink) bool { return l.Wait > maxDelay }
-	healthyLinks := p.Network.Loss <= maxLoss && p.Network.Latency <= maxDelay && !slices.ContainsFunc(p.SlowLinks, isDistant)
-	healthyNodes := p.Disk.Sync <= maxDelay && p.Disk.Open <= maxOpen && len(p.Machines) == 0
-	return healthyLinks && healthyNodes && limits == plan.Limits{}
 }
 
 // formedAt returns when a cluster that begins with one node has replicated its partitions, if strikes interrupt that.
@@ -105,6 +116,7 @@ func oneWayFaults(p plan.Plan) (periods []driver.Period) {
 	return periods
 }
 
+// effectsOf returns what a strike does at once. The samples show what follows from damage, clocks and changes of members.
 func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 	f := driver.Fault{Period: driver.Period{From: s.At, To: s.At + s.For}}
 	f.Unreachable = s.Kind == plan.Pause || (s.Kind == plan.Isolate && s.Clients)
@@ -113,11 +125,9 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 		return []driver.Fault{f}
 	}
 	switch s.Kind {
-	case plan.Transfer, plan.ChangeUsers:
-		f.Effect, f.To = driver.Election, f.From
 	case plan.ChangePartitions, plan.ChangeRules:
 		f.Effect = driver.Election
-	case plan.Crash, plan.Stop:
+	case plan.Crash, plan.Stop, plan.RollBack, plan.LoseNode, plan.LoseVolume, plan.Wipe:
 		return onNode(driver.Down, false)
 	case plan.Pause, plan.Stall:
 		return onNode(driver.CutOff, true)
@@ -125,24 +135,45 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 		return onNode(driver.CutOff, s.Clients)
 	case plan.SlowNode, plan.SlowDisk, plan.StickDisk:
 		return onNode(driver.Impaired, s.Kind == plan.SlowNode)
-	case plan.FailSync, plan.FailAppend, plan.FailFile, plan.FailRead, plan.FillDisk, plan.CrowdDisk, plan.ExhaustFiles:
+	case plan.FailSync, plan.FailAppend, plan.FailFile, plan.FailRead, plan.FillDisk, plan.CrowdDisk, plan.ExhaustFiles, plan.StaleDisk:
 		f.FullDisk = s.Kind == plan.CrowdDisk
 		return onNode(driver.Impaired, false)
-	case plan.Corrupt, plan.CorruptSnapshot, plan.RotSnapshot, plan.Misdirect, plan.LoseLog, plan.LoseSnapshot:
-		f.To, f.Exemption = driver.Endless, exempt.DamagedDisk
-		return onNode(driver.Impaired, false)
+	case plan.Corrupt, plan.CorruptSnapshot, plan.Misdirect, plan.LoseLog, plan.LoseSnapshot:
+		return onNode(driver.Down, false)
 	case plan.CutLink, plan.CutPair, plan.ClogLink:
 		f.Effect, f.Node, f.Peer = driver.BrokenLink, address(s.Struck), address(s.To)
 	case plan.Split:
 		return brokenLinksOf(s, address)
 	case plan.Swizzle, plan.CutClient, plan.CrashClient, plan.CloseClient:
 		f.Effect, f.Exemption = driver.Unbounded, exempt.WideFault
-	case plan.JumpClock, plan.DriftClock:
-		f.Effect, f.To, f.Exemption = driver.Unbounded, driver.Endless, exempt.WrongClocks
-	default:
-		f.Effect, f.To, f.Exemption = driver.Unbounded, driver.Endless, exempt.ChangedMembers
+	case plan.RotSnapshot, plan.DriftClock:
+		return nil
+	case plan.JumpClock: // a leader whose clock has jumped accepts no writes until it has heard the other clocks
+		if s.Reverts {
+			return []driver.Fault{electionAt(f.From), electionAt(f.To)}
+		}
+		f = electionAt(f.From)
+	default: // an operator's command
+		f = electionAt(f.From)
 	}
 	return []driver.Fault{f}
+}
+
+func electionAt(at time.Duration) driver.Fault {
+	return driver.Fault{Period: driver.Period{From: at, To: at}, Effect: driver.Election}
+}
+
+// unseenEffectsOf returns what may follow from a strike on real processes, of which there are no samples.
+func unseenEffectsOf(s plan.Strike, address func(node int) string) (faults []driver.Fault) {
+	rest := driver.Period{From: s.At, To: driver.Endless}
+	if s.Kind.DamagesDisk() || s.Kind == plan.Remove || s.Kind == plan.Replace {
+		faults = append(faults, driver.Fault{Period: rest, Effect: driver.Impaired, Node: address(s.Struck)})
+	}
+	keepsMembers := s.Kind == plan.ChangePartitions || s.Kind == plan.ChangeRules || s.Kind == plan.ChangeUsers
+	if s.Kind == plan.Wipe || (s.Kind.Family() == plan.Growth && !keepsMembers) {
+		faults = append(faults, driver.Fault{Period: rest, Effect: driver.Unbounded, Exemption: exempt.UnseenRecovery})
+	}
+	return faults
 }
 
 func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string) (faults []driver.Fault) {

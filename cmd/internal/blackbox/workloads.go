@@ -38,92 +38,80 @@ import (
 // ApplicationsWorkload is the name of the workload that checks availability.
 const ApplicationsWorkload = applications.Name
 
-const (
-	newestLevel    = "the newest feature level from the start"
-	noFill         = "a cluster without initial data"
-	ampleResources = "no limit of memory, volumes or load, no distant node, and " + newestLevel
+// The needs of the workloads.
+var (
+	newestLevel    = need{"the newest feature level from the start", driver.Conditions.AtNewestLevel, exempt.OldLevelSkip}
+	noFill         = need{"a cluster without initial data", func(c driver.Conditions) bool { return !c.Filled }, exempt.FilledSkip}
+	directoryGroup = need{"a directory group", func(c driver.Conditions) bool { return !c.Static }, exempt.StaticSkip}
+	simulation     = need{"a simulation", func(c driver.Conditions) bool { return c.Simulated }, exempt.RealSkip}
+	noFaults       = need{"a simulation without faults", func(c driver.Conditions) bool { return c.Calm }, exempt.FaultsSkip}
+	rightClocks    = need{"correct clocks", func(c driver.Conditions) bool { return !c.WrongClocks }, exempt.ClockSkip}
+	ampleSpace     = need{"no memory or volume limit", func(c driver.Conditions) bool { return !c.LimitsSpace() }, exempt.ScarcitySkip}
+	ampleResources = need{"no limit of memory, volumes or load, and no distant node", hasAmpleResources, exempt.ScarcitySkip}
+	spaceLimit     = need{"a memory or volume limit", driver.Conditions.LimitsSpace, nil}
+	memoryLimit    = need{"a memory limit", func(c driver.Conditions) bool { return c.MemoryBytes > 0 }, nil}
+	spaceForCache  = need{"a memory limit of at least 20 KB, and no volume limit", hasSpaceForCache, exempt.ScarcitySkip}
+	spaceForApps   = need{"no volume limit, and lasting faults if there is a memory limit", hasSpaceForApplications, exempt.ScarcitySkip}
 )
 
 // workloads lists every workload, in the order of README.md.
 var workloads = []workloadKind{
 	{name: "appends", run: appends.Run, allowsKeyOrder: true},
 	{name: "twins", run: twins.Run},
-	{name: "keyspace", run: keyspace.Run, possible: startsEmpty, needs: noFill, omitted: exempt.FilledSkip},
-	{name: "flushes", run: runFlushes, alone: true, possible: startsEmpty, needs: noFill, omitted: exempt.FilledSkip},
+	{name: "keyspace", run: keyspace.Run, needs: []need{noFill}},
+	{name: "flushes", run: runFlushes, alone: true, needs: []need{noFill}},
 	{name: "connections", run: connections.Run},
-	{
-		name: "times", run: times.Run, omitted: exempt.WrongClocks,
-		possible: func(c driver.Conditions) bool { return !c.WrongClocks && c.AtNewestLevel() }, needs: "correct clocks and " + newestLevel,
-	},
-	{name: "functions", run: functions.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel, wanted: plan.Plan.Resizes},
+	{name: "times", run: times.Run, needs: []need{newestLevel}, wanted: func(p plan.Plan) bool { return ConditionsOf(p).WrongClocks }},
+	{name: "functions", run: functions.Run, needs: []need{newestLevel}, wanted: plan.Plan.Resizes},
 	{name: "strings", run: longstrings.Run},
 	{
-		name: "rotations", run: rotations.Run, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
-		possible: hasAmpleResources, needs: ampleResources,
+		name: "rotations", run: rotations.Run, allowsKeyOrder: true, needs: []need{newestLevel, ampleResources},
 		wanted: func(p plan.Plan) bool { return p.Limits.Effort > 0 || p.Work.Long > 0 },
 	},
 	{name: "loads", run: loads.Run, allowsKeyOrder: true},
 	{
-		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true, omitted: exempt.FaultsSkip,
-		possible: mayTimeJobs, needs: "a simulation without faults, no memory or volume limit, and " + newestLevel,
+		name: "laggards", run: laggards.Run, alone: true, allowsKeyOrder: true, needs: []need{newestLevel, noFaults, ampleSpace},
 		wanted: func(p plan.Plan) bool { return p.Seed%16 == 3 }, // so that a short campaign meets it
 	},
+	{name: "fills", run: fills.Run, last: fills.EmptyAndWrite, needs: []need{spaceLimit}, wanted: planLimitsSpace},
 	{
-		name: "fills", run: fills.Run, last: fills.EmptyAndWrite,
-		possible: driver.Conditions.LimitsSpace, needs: "a memory or volume limit",
-		wanted: planLimitsSpace,
-	},
-	{
-		name: "evictions", run: evictions.Run, alone: true, allowsKeyOrder: true,
-		possible: mayEvict, needs: "a memory limit of at least 20 KB, no volume limit, and " + newestLevel,
+		name: "evictions", run: evictions.Run, alone: true, allowsKeyOrder: true, needs: []need{memoryLimit, newestLevel, spaceForCache},
 		wanted: func(p plan.Plan) bool { return p.Work.Evicting > 0 && p.Seed%2 == 1 }, // the other seeds are left to the other workloads
 	},
+	{name: "pubsub", run: pubsub.Run, needs: []need{newestLevel}, wanted: testsMessages},
+	{name: "events", run: events.Run, needs: []need{newestLevel}, wanted: testsEvents},
+	{name: "caches", run: caches.Run, needs: []need{newestLevel}, wanted: testsCaches},
 	{
-		name: "pubsub", run: pubsub.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
-		wanted: testsMessages,
-	},
-	{
-		name: "events", run: events.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
-		wanted: testsEvents,
-	},
-	{
-		name: "caches", run: caches.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
-		wanted: testsCaches,
-	},
-	{
-		name: "replicas", run: replicas.Run, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		name: "replicas", run: replicas.Run, needs: []need{newestLevel},
 		wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 },
 	},
 	{
-		name: "users", run: users.Run, possible: mayHaveUsers, needs: "a directory group and " + newestLevel, omitted: exempt.StaticSkip,
-		wanted: func(plan.Plan) bool { return true },
+		name: "users", run: users.Run, needs: []need{newestLevel, directoryGroup},
+		wanted: func(plan.Plan) bool { return true }, // few plans meet its needs
 	},
 	{name: "queues", run: queues.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Blocking+p.Work.Queues > 0 }},
 	{
-		name: jobs.Name, run: jobs.Run, allowsKeyOrder: true, possible: driver.Conditions.AtNewestLevel, needs: newestLevel,
+		name: jobs.Name, run: jobs.Run, allowsKeyOrder: true, needs: []need{newestLevel},
 		wanted: func(p plan.Plan) bool { return p.Work.Jobs > 0 || strikesMaster(p) },
 	},
 	{name: "backups", run: backups.Run, wanted: func(p plan.Plan) bool { return p.Work.Backups > 0 }},
 	{name: "streams", run: streams.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Streams > 0 }},
 	{name: "expiry", run: expiry.Run, allowsKeyOrder: true, wanted: func(p plan.Plan) bool { return p.Work.Expiring+p.Work.Extended > 0 }},
 	{
-		name: "purges", run: purges.Run, alone: true, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
-		possible: mayPurge, needs: "a simulation with correct clocks, " + ampleResources,
+		name: "purges", run: purges.Run, alone: true, allowsKeyOrder: true, needs: []need{newestLevel, simulation, rightClocks, ampleResources},
 		wanted: func(p plan.Plan) bool { return p.Work.Expiring > 0 && !p.Lasting.Enabled() && p.Seed%8 == 5 },
 	},
 	{
-		name: "drains", run: drains.Run, alone: true, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
-		possible: mayDrain, needs: "a simulation with " + ampleResources,
+		name: "drains", run: drains.Run, alone: true, allowsKeyOrder: true, needs: []need{newestLevel, simulation, ampleResources},
 		wanted: func(p plan.Plan) bool { return p.Work.Scripts > 0 && !p.Lasting.Enabled() && p.Seed%16 == 6 },
 	},
 	{
-		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster, omitted: exempt.StaticSkip,
-		possible: maySwitch, needs: "a directory group, no memory or volume limit, and " + newestLevel,
+		name: switches.Name, run: switches.Run, allowsKeyOrder: true, wanted: strikesMaster,
+		needs: []need{newestLevel, directoryGroup, ampleSpace},
 	},
 	{name: "slots", run: slots.Run, last: slots.AwaitReplicas, allowsKeyOrder: true},
 	{
-		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true, omitted: exempt.ScarcitySkip,
-		possible: mayRunApplications, needs: "no volume limit, lasting faults if there is a memory limit, and " + newestLevel,
+		name: ApplicationsWorkload, run: applications.Run, allowsKeyOrder: true, needs: []need{newestLevel, spaceForApps},
 		wanted: testsApplications,
 	},
 }
@@ -144,30 +132,15 @@ func strikesMaster(p plan.Plan) bool {
 	return slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Target.Master })
 }
 
-func maySwitch(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static && !c.LimitsSpace() }
-
-func mayTimeJobs(c driver.Conditions) bool {
-	return c.Calm && c.AtNewestLevel() && !c.LimitsSpace()
-}
-
-func mayPurge(c driver.Conditions) bool { return c.Simulated && !c.WrongClocks && hasAmpleResources(c) }
-
-func mayDrain(c driver.Conditions) bool { return c.Simulated && hasAmpleResources(c) }
-
 func hasAmpleResources(c driver.Conditions) bool {
-	return c.AtNewestLevel() && !c.LimitsSpace() && c.UnreadBytes == 0 && c.FarRoundTrip == 0
+	return !c.LimitsSpace() && c.UnreadBytes == 0 && c.FarRoundTrip == 0
 }
 
-func mayEvict(c driver.Conditions) bool {
-	return c.AtNewestLevel() && c.MemoryBytes >= evictions.MinMemoryBytes && c.VolumeBytes == 0
+func hasSpaceForCache(c driver.Conditions) bool {
+	return c.MemoryBytes >= evictions.MinMemoryBytes && c.VolumeBytes == 0
 }
 
-// mayHaveUsers is true for few plans, so the users workload runs in all of them.
-func mayHaveUsers(c driver.Conditions) bool { return c.AtNewestLevel() && !c.Static }
-
-func mayRunApplications(c driver.Conditions) bool {
+func hasSpaceForApplications(c driver.Conditions) bool {
 	hasDiskSpace := c.VolumeBytes == 0 || (c.Filled && c.MemoryBytes > 0) // the memory limit then bounds the data
-	return c.AtNewestLevel() && hasDiskSpace && (c.MemoryBytes == 0 || c.LastingFrom > 0)
+	return hasDiskSpace && (c.MemoryBytes == 0 || c.LastingFrom > 0)
 }
-
-func startsEmpty(c driver.Conditions) bool { return !c.Filled }

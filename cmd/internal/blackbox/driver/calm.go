@@ -30,7 +30,6 @@ func (r *run) CalmPeriods() Calm {
 
 // calm returns the periods before, between and after the faults, without the time that a cluster may take to recover.
 func (f Faults) calm() (periods Calm) {
-	const recovery = 10 * time.Second
 	from := -Endless
 	for _, one := range slices.SortedFunc(slices.Values(f.List), func(a, b Fault) int { return cmp.Compare(a.From, b.From) }) {
 		if from < one.From {
@@ -39,7 +38,7 @@ func (f Faults) calm() (periods Calm) {
 		if one.To == Endless {
 			return periods
 		}
-		from = max(from, one.To+recovery)
+		from = max(from, one.To+ServiceTime)
 		if one.Silent { // TCP's backoff can take as long as the fault has lasted
 			from = max(from, one.To+one.Length())
 		}

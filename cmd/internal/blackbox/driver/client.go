@@ -136,6 +136,11 @@ func (c *Client) chooseAddress() string {
 // Nodes returns the current nodes of the cluster.
 func (r *run) Nodes() (nodes []Node) {
 	r.Wait(func() { nodes = r.Cluster.Nodes() })
+	for _, n := range nodes {
+		if !slices.Contains(r.known, n) {
+			r.known = append(r.known, n)
+		}
+	}
 	return nodes
 }
 
@@ -245,7 +250,8 @@ func (c *Client) receive(timeout time.Duration) (v reply.Value, err error) {
 	// (docs/redis.md).
 	isAtLimit := err == nil && v.IsError() && bytes.Contains(v.Text, []byte(tooManyUnread))
 	if isAtLimit && c.Excuses(exempt.UnreadReplies, c.Conditions.UnreadBytes > 0) {
-		err = net.ErrClosed
+		c.Disconnect()
+		return v, net.ErrClosed
 	}
 	if err != nil && err != errSilent {
 		c.abandon(err)
@@ -278,9 +284,10 @@ func (c *Client) Patience(blocks time.Duration) time.Duration {
 	return max(c.Duration-c.Now(), 0) + blocks + 2*RecoveryTime
 }
 
-// NodeOf returns the node that has an address. If no current node has it, the result contains only that address.
+// NodeOf returns the node that has an address, even if it has left. If no known node has it, the result contains only that address.
 func (c *Client) NodeOf(address string) Node {
-	for _, n := range c.Nodes() {
+	current := c.Nodes()
+	for _, n := range slices.Concat(current, c.known) {
 		if slices.Contains([]string{n.Address, n.ReplicaAddress, n.StandaloneAddress, n.SentinelAddress}, address) {
 			return n
 		}

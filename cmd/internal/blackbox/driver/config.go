@@ -85,11 +85,9 @@ type Conditions struct {
 	VolumeBytes int
 	// WrongClocks is set if the wall clock of a node may differ from the clients' clock.
 	WrongClocks bool
-	// WrongClocksFrom is the time until which all clocks are right, even if WrongClocks is set.
-	WrongClocksFrom time.Duration
 	// FailingFiles is set if a fault may keep a node from creating or extending the temporary files of a backup.
 	FailingFiles bool
-	// OldLevel is set if the cluster may be below the newest feature level.
+	// OldLevel is set if the cluster may be below the newest feature level. A simulated cluster never is.
 	OldLevel bool
 	// Static is set if the cluster has no directory group, and so cannot have users.
 	Static bool
@@ -109,12 +107,12 @@ type Conditions struct {
 	CalmBetweenFaults bool
 	// Planned is set if the only faults are an operator's planned work, such as graceful restarts.
 	Planned bool
-	// SlowStart is set if the cluster may take seconds to serve its first commands, even if it is calm.
-	SlowStart bool
-	// ShortTimeout is set if nodes give up on a command so soon that a lost packet can cause an error.
-	ShortTimeout bool
+	// ShortTimeout, unless zero, is the time after which nodes give up on a command. One slow step can then cause an error.
+	ShortTimeout time.Duration
 	// Busy is set if commands may take seconds without any fault, for example because the clients saturate the machine.
 	Busy bool
+	// Throttled is set if the nodes have such small limits that the clients can saturate them.
+	Throttled bool
 	// SlowAtDistance is set if a distant node completes far fewer writes in the simulation than it would in production.
 	SlowAtDistance bool
 	// LastingFrom is when the lasting faults begin, or zero if there are none.
@@ -143,14 +141,6 @@ func (c Conditions) LimitsSpace() bool { return c.MemoryBytes > 0 || c.VolumeByt
 func (c Conditions) HasSmallThresholds() bool {
 	const productionLargeBytes = 4 << 20
 	return c.LargeBytes < productionLargeBytes
-}
-
-// RightClocksUntil returns the time from which a clock may be wrong, or [Endless].
-func (c Conditions) RightClocksUntil() time.Duration {
-	if c.WrongClocks {
-		return c.WrongClocksFrom
-	}
-	return Endless
 }
 
 // SnapshotTime returns the extra time that the transfer of all data may take if snapshots travel in small pieces or at a low

@@ -47,15 +47,34 @@ type Fault struct {
 	Distant bool
 	// Spare is set if every group is known to keep its majority without the node, whatever [Faults.Tolerated] is.
 	Spare bool
-	// Exemption, unless nil, is the reason why the fault is described as wider or longer than it was injected.
+	// Exemption, unless nil, is set if the fault was not injected like this, but stands for a reason to expect no availability.
 	Exemption *exempt.Row
+}
+
+// A Quorum is a set of nodes of which some Raft group needs a majority during a period.
+type Quorum struct {
+	Period
+	Voters []string
+}
+
+// A Handover is a change of the Sentinel master that an operator has asked for.
+type Handover struct {
+	Period
+	Former string
+	// Forced is set if the former master is replaced as if it had failed, without draining its clients.
+	Forced bool
 }
 
 // Faults lists the faults that were injected into a cluster during a run.
 type Faults struct {
-	// Tolerated is how many nodes can fail while every Raft group keeps a majority.
+	// Tolerated is how many nodes can fail while every Raft group keeps a majority. It applies only if Quorums is nil.
 	Tolerated int
+	Quorums   []Quorum
 	List      []Fault
+	// Handovers omits the changes that clients have ordered with SENTINEL FAILOVER.
+	Handovers []Handover
+	// Clocks covers the periods in which some clock was wrong.
+	Clocks []ClockSample
 	// Lost has the [Node.Address] of each node whose disk was wiped. Such a node must not serve again.
 	Lost []string
 	// TooFar has, by [Node.Address], the nodes to which a node's link stays so slow that one of the two may withdraw.
@@ -72,6 +91,9 @@ func (r *run) InjectedFaults() Faults {
 	}
 	return faults
 }
+
+// ServiceTime is the guarantee of availability: how soon after a fault every application is served again.
+const ServiceTime = 10 * time.Second
 
 // Endless is the end of a period that outlasts the run.
 const Endless time.Duration = math.MaxInt64
@@ -131,8 +153,27 @@ func (f Faults) Beginnings(p Period) int {
 
 // KeepMajority reports whether a healthy majority exists throughout a period.
 func (f Faults) KeepMajority(p Period) bool {
-	losesMajority := func(one Fault) bool { return p.Contains(one.From) && !f.LeaveMajority(one.From) }
-	return f.LeaveMajority(p.From) && !slices.ContainsFunc(f.List, losesMajority)
+	losesMajority := func(at time.Duration) bool { return p.Contains(at) && !f.LeaveMajority(at) }
+	return f.LeaveMajority(p.From) && !slices.ContainsFunc(f.changes(), losesMajority)
+}
+
+// changes returns, in order, the start of the run and the times at which a fault or a quorum begins or ends.
+func (f Faults) changes() []time.Duration {
+	times := []time.Duration{0}
+	for _, one := range f.List {
+		times = append(times, one.From, one.To)
+	}
+	for _, q := range f.Quorums {
+		times = append(times, q.From, q.To)
+	}
+	slices.Sort(times)
+	return slices.Compact(times)
+}
+
+// Without returns the faults except those that stand for an exemption.
+func (f Faults) Without(row *exempt.Row) Faults {
+	f.List = slices.DeleteFunc(slices.Clone(f.List), func(one Fault) bool { return one.Exemption == row })
+	return f
 }
 
 // LeaveMajority reports whether, at a given time, every group has a majority of healthy replicas that can reach each
@@ -142,20 +183,38 @@ func (f Faults) LeaveMajority(at time.Duration) bool {
 		spares := func(other Fault) bool { return other.Spare && other.Node == one.Node && other.Contains(at) }
 		return !one.Contains(at) || one.Effect == Election || slices.ContainsFunc(f.List, spares)
 	}
-	return confined(slices.DeleteFunc(slices.Clone(f.List), isHarmless), f.Tolerated)
+	return f.confined(slices.DeleteFunc(slices.Clone(f.List), isHarmless), nil, at)
 }
 
-// confined reports whether removing at most n nodes would remove all faults.
-func confined(faults []Fault, n int) bool {
-	if len(faults) == 0 {
-		return true
+// tolerates reports whether every group has a majority without some nodes.
+func (f Faults) tolerates(failed []string, at time.Duration) bool {
+	if f.Quorums == nil {
+		return len(failed) <= f.Tolerated
 	}
-	if n == 0 || faults[0].Effect == Unbounded {
+	return !slices.ContainsFunc(f.Quorums, func(q Quorum) bool {
+		left := len(q.Voters)
+		for _, node := range failed {
+			if slices.Contains(q.Voters, node) {
+				left--
+			}
+		}
+		return q.Contains(at) && 2*left <= len(q.Voters)
+	})
+}
+
+// confined reports whether every group has a majority without the failed nodes, and without further nodes that have all the faults.
+func (f Faults) confined(faults []Fault, failed []string, at time.Duration) bool {
+	switch {
+	case !f.tolerates(failed, at):
+		return false
+	case len(faults) == 0:
+		return true
+	case faults[0].Effect == Unbounded:
 		return false
 	}
 	for _, node := range []string{faults[0].Node, faults[0].Peer} {
 		hits := func(one Fault) bool { return one.hits(node) }
-		if node != "" && confined(slices.DeleteFunc(slices.Clone(faults), hits), n-1) {
+		if node != "" && f.confined(slices.DeleteFunc(slices.Clone(faults), hits), append(slices.Clip(failed), node), at) {
 			return true
 		}
 	}
@@ -165,15 +224,10 @@ func confined(faults []Fault, n int) bool {
 // StablePeriods returns the periods before end in which a healthy majority exists and no fault begins. The end of a fault
 // starts a new period only if it restores the majority.
 func (f Faults) StablePeriods(end time.Duration) (periods []Period) {
-	changes := []time.Duration{0}
-	for _, one := range f.List {
-		changes = append(changes, one.From, one.To)
-	}
-	slices.Sort(changes)
 	stable := false
-	for _, at := range slices.Compact(changes) {
+	for _, at := range f.changes() {
 		begins := slices.ContainsFunc(f.List, func(one Fault) bool { return one.From == at })
-		if at >= end || (stable && !begins) {
+		if at >= end || (stable && !begins && f.LeaveMajority(at)) {
 			continue
 		}
 		if stable {

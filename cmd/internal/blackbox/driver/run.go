@@ -30,6 +30,7 @@ type run struct {
 	last     time.Duration // the newest result of Now
 	HealedAt time.Duration // zero during the faults
 	Stopped  chan struct{} // closed when the clients must stop working
+	known    []Node        // all nodes that the cluster has had
 	Report   Report
 }
 

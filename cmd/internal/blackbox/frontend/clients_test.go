@@ -98,7 +98,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 		},
 	}
 	config.Conditions.Simulated, config.Conditions.Calm = true, isCalm(p)
-	config.Conditions.CalmBetweenFaults = isCalmBetweenFaults(p)
+	config.Conditions.CalmBetweenFaults, config.Conditions.Throttled = isCalmBetweenFaults(p), c.UnreadBytes() > 0 || isThrottled(p.Limits)
 	// Unlike TCP, the simulated network does not retransmit a lost message, and the sender may wait a second before it
 	// retries. Pipelines, and replies that wait for a feed, can add up several such waits.
 	config.Conditions.Busy = p.Network.Loss > 0
@@ -109,7 +109,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 	// Without lanes, the simulated network reorders messages, so a leader sends long entries several times.
 	config.Conditions.SlowAtDistance = p.Network.Lanes == 0
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
-	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout > 0
+	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
 	config.Conditions.SnapshotRate, config.Conditions.StrictCluster = p.Limits.Pace, settings.StrictCluster
 	config.Workloads = blackbox.Choose(p, config.Conditions, config.Tally)
@@ -138,9 +138,8 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 
 // faultsOf returns what has been done to a cluster.
 func faultsOf(c *simtest.Cluster, p plan.Plan) driver.Faults {
-	p.Limits.Load, p.Limits.Session = c.UnreadBytes(), 0 // simtest replaces these limits
 	p.Strikes, p.Absent = c.Injected()
-	faults := blackbox.FaultsOf(p, addressOf)
+	faults := blackbox.FaultsOf(p, c.Samples(), addressOf)
 	faults.DiskStalls = map[string][]time.Duration{}
 	for node := 1; node <= p.Servers(); node++ {
 		faults.DiskStalls[addressOf(node)] = c.DiskStalls(node)
@@ -171,6 +170,7 @@ type tuner struct{ settings simtest.Settings }
 
 func (t *tuner) Settings(p plan.Plan) simtest.Settings {
 	t.settings = drawSettings(p)
+	t.settings.Samples = true
 	return t.settings
 }
 
@@ -193,7 +193,7 @@ func drawSettings(p plan.Plan) (s simtest.Settings) {
 	if r.IntN(2) == 0 {
 		s.Preemption = 50 * time.Millisecond
 	}
-	if c := blackbox.ConditionsOf(p); c.AtNewestLevel() && !c.LimitsSpace() && !p.Lasting.Enabled() && !p.Planned {
+	if c := blackbox.ConditionsOf(p); !c.LimitsSpace() && !p.Lasting.Enabled() && !p.Planned {
 		s.StrictCluster = (*workloadsFlag == "" && r.IntN(16) == 0) || (*workloadsFlag == "slots" && p.Seed%2 == 0)
 	}
 	return s
@@ -201,12 +201,17 @@ func drawSettings(p plan.Plan) (s simtest.Settings) {
 
 // isCalm reports whether nothing in a plan can delay a message for long.
 func isCalm(p plan.Plan) bool {
-	return len(p.Strikes) == 0 && !p.Lasting.Enabled() && isCalmBetweenFaults(p)
+	return len(p.Strikes) == 0 && !p.Lasting.Enabled() && p.Disk.Open == 0 && isCalmBetweenFaults(p)
 }
 
 func isCalmBetweenFaults(p plan.Plan) bool {
 	n := p.Network
 	return len(p.SlowLinks)+len(p.Machines) == 0 && n.Loss+n.Reorder+n.Tail == 0 && n.Late == 0 && p.Limits.Bandwidth == 0
+}
+
+// isThrottled reports whether limits make nodes send, commit or apply data far more slowly than in production.
+func isThrottled(l plan.Limits) bool {
+	return l.Batch+l.Inflight+l.Flight+l.Uncommitted+l.Bandwidth+l.Mailbox+l.Apply+l.Slice > 0
 }
 
 // simulated is a simulated cluster as the clients see it.

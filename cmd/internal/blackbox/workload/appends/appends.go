@@ -11,6 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/appends/listappend"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // Lists is the state of the list-append workload, whose transactions append unique numbers to lists and read whole
@@ -187,7 +188,7 @@ func (a *Lists) mixInPipeline(c *driver.Client, readShare float64) {
 	ways := []driver.Way{driver.Plain, driver.Plain, driver.Transaction, driver.Scripted}
 	// A script ends a batch of writes, so some pipelines have no scripts. With key order there are never any, because
 	// it ignores the keys that a script has not declared.
-	if c.Conditions.KeyOrder || c.Rand.IntN(2) == 0 {
+	if c.Excuses(exempt.ModeSkip, c.Conditions.KeyOrder) || c.Rand.IntN(2) == 0 {
 		ways = ways[:3]
 	}
 	var parts []part

@@ -88,6 +88,8 @@ func Run(w *driver.Workload) {
 	w.Join()
 	w.Spawn(driver.Options{Steady: true}, idle.findJobs)
 	w.Join()
+	a.faults = w.InjectedFaults() // a node may have left since the clients were told to stop
+	a.addHandovers()
 	w.Fail(a.check()...)
 	w.Report.Pauses = a.longestPauses()
 	w.Require(slices.ContainsFunc(a.tracks, func(t *serviceTrack) bool { return len(t.served) > 0 }), "no application was served")
@@ -161,7 +163,7 @@ func (a *applications) awaitEnd(w *driver.Workload) {
 		}
 	}
 	a.over, a.end = true, w.Now()
-	a.shortTimeout, a.busy = w.Conditions.ShortTimeout, w.Conditions.Busy
+	a.timeout, a.busy, a.throttled = w.Conditions.ShortTimeout, w.Conditions.Busy, w.Conditions.Throttled
 	a.static, a.slowAtDistance = w.Conditions.Static, w.Conditions.SlowAtDistance
 }
 
@@ -295,6 +297,7 @@ func (r *role) noteFailure(began time.Duration, failed driver.Result) {
 	f := serviceFailure{Period: driver.Period{From: began, To: r.Now()}, node: r.node(), isReply: failed.IsError()}
 	switch {
 	case f.isReply:
+		f.code = driver.ErrorCode(failed.Value)
 		f.text = fmt.Sprintf("%s returned %s", r.ConnectedTo, driver.Show(failed.Value))
 	case r.Failures == 0:
 		f.text = fmt.Sprintf("the connection to %s broke or timed out", r.ConnectedTo)

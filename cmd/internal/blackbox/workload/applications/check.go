@@ -27,7 +27,7 @@ const (
 
 const (
 	// serviceTime is the guarantee: how soon after a fault every application is served again.
-	serviceTime = 10 * time.Second
+	serviceTime = driver.ServiceTime
 	// containTime is how long a full disk or a lossy link of a minority may make requests fail.
 	containTime = 30 * time.Second
 	// steadyPause is the longest pause of an application that keeps being served. It allows for two silent Sentinels.
@@ -47,8 +47,9 @@ type serviceHistory struct {
 	*exempt.Tally
 	faults driver.Faults
 	end    time.Duration
-	// These flags are as in [driver.Conditions].
-	shortTimeout, busy, static, slowAtDistance bool
+	// These fields are as in [driver.Conditions].
+	timeout                                 time.Duration
+	busy, throttled, static, slowAtDistance bool
 	// fullUntil is when the ballast was deleted, or zero.
 	fullUntil time.Duration
 
@@ -76,7 +77,8 @@ type serviceTrack struct {
 type serviceFailure struct {
 	driver.Period
 	text, node string
-	isReply    bool // the node has returned an error
+	isReply    bool   // the node has returned an error
+	code       string // of that error
 }
 
 // A brokenConnection is a connection that the node closed. Here and in the following types, nodes are identified by
@@ -106,12 +108,22 @@ type idleWait struct {
 	vanished       bool // the final read did not find the job in its queue
 }
 
-func (h *serviceHistory) check() (violations []check.Violation) {
+// check returns the violations. It repeats the search without each exemption among the faults, to record those that were needed.
+func (h *serviceHistory) check() []check.Violation {
+	violations := h.findViolations()
+	var tried []*exempt.Row
 	for _, f := range h.faults.List {
-		if f.Exemption != nil {
-			h.Note(f.Exemption)
+		if f.Exemption != nil && !slices.Contains(tried, f.Exemption) {
+			tried = append(tried, f.Exemption)
+			strict := *h
+			strict.Tally, strict.faults = nil, h.faults.Without(f.Exemption)
+			h.Excuses(f.Exemption, len(strict.findViolations()) > len(violations))
 		}
 	}
+	return violations
+}
+
+func (h *serviceHistory) findViolations() (violations []check.Violation) {
 	for _, period := range h.faults.StablePeriods(h.end) {
 		for _, track := range h.tracks {
 			violations = append(violations, h.checkServed(track, period)...)
@@ -144,7 +156,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	for _, pause := range t.pauses(h.end) {
 		pause = pause.Within(stable)
 		isLate := pause.To > due && pause.Length() > steadyPause
-		if isLate && !h.excusesOutage(faults, pause.To) && !h.excusesPause(faults, pause, allowed) {
+		if isLate && !h.excusesOutage(pause.To) && !h.excusesPause(pause, allowed) {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, pause.To,
 				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
@@ -153,10 +165,10 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	handedOver := false
 	for _, f := range t.failures {
 		switch {
-		case f.From <= due || f.To >= stable.To || h.excusesOutage(faults, f.From):
+		case f.From <= due || f.To >= stable.To || h.excusesOutage(f.From):
 		case !handedOver && h.Excuses(exempt.SlowMaster, h.isSlowMastersHandover(t, f)):
 			handedOver = true
-		case !h.excusesFailure(faults, t, f):
+		case !h.excusesFailure(t, f):
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
 				t.name, rounded(stable.From), f.text)}
@@ -165,34 +177,41 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	return nil
 }
 
-// excusesOutage reports whether no service is required at a time. It takes the faults at the start of the stable period.
-func (h *serviceHistory) excusesOutage(faults []driver.Fault, at time.Duration) bool {
+// recentFaults returns the faults from which the cluster need not have recovered at a time.
+func (h *serviceHistory) recentFaults(at time.Duration) []driver.Fault {
+	return h.faults.During(driver.Period{From: at - serviceTime, To: at})
+}
+
+// excusesOutage reports whether no service is required at a time.
+func (h *serviceHistory) excusesOutage(at time.Duration) bool {
+	faults := h.recentFaults(at)
 	isSlow := func(f driver.Fault) bool { return f.Effect == driver.Impaired }
 	hasJustFilled := func(f driver.Fault) bool { return f.FullDisk && at <= f.From+containTime }
-	return h.Excuses(exempt.FullMemory, at <= h.fullUntil+staleTime) ||
-		h.Excuses(exempt.FullDiskPause, slices.ContainsFunc(faults, hasJustFilled)) ||
-		h.Excuses(exempt.ShortTimeout, h.shortTimeout && slices.ContainsFunc(faults, isSlow))
+	return h.Excuses(exempt.FullDiskPause, slices.ContainsFunc(faults, hasJustFilled)) ||
+		h.Excuses(exempt.ShortTimeout, h.timeout > 0 && slices.ContainsFunc(faults, isSlow))
 }
 
 // excusesPause takes a pause above steadyPause, and the pause that the guarantee allows after a fault.
-func (h *serviceHistory) excusesPause(faults []driver.Fault, pause driver.Period, allowed time.Duration) bool {
+func (h *serviceHistory) excusesPause(pause driver.Period, allowed time.Duration) bool {
 	length := pause.Length() - h.slowDrainTime(pause)
 	if h.Excuses(exempt.OrderedFailover, length <= steadyPause) {
 		return true
 	}
-	return length <= allowed && (h.excusesDelay(faults) || h.Excuses(exempt.BusyRun, h.busy))
+	return length <= allowed && (h.excusesDelay(pause.From) || h.Excuses(exempt.BusyRun, h.busy) || h.Excuses(exempt.ThrottledRun, h.throttled))
 }
 
-func (h *serviceHistory) excusesFailure(faults []driver.Fault, t *serviceTrack, f serviceFailure) bool {
+func (h *serviceHistory) excusesFailure(t *serviceTrack, f serviceFailure) bool {
 	isTimeout := f.Length() >= min(t.timeout, steadyPause) // the default timeout of a node is longer than steadyPause
-	return (isTimeout && h.excusesDelay(faults)) ||
-		h.Excuses(exempt.ShortTimeout, f.isReply && h.shortTimeout) ||
+	return (isTimeout && h.excusesDelay(f.From)) ||
+		h.Excuses(exempt.ShortTimeout, f.isReply && h.timeout > 0 && f.Length()+h.faults.ClockGain(f.Period) >= h.timeout) ||
+		h.Excuses(exempt.ThrottledRun, h.throttled && (isTimeout || f.code == "OVERLOADED")) ||
 		h.Excuses(exempt.OrderedFailover, !f.isReply && h.isClosedByFailover(f.node, f.Period)) ||
 		h.Excuses(exempt.BusyRun, h.busy)
 }
 
-// excusesDelay reports whether some fault delays requests for longer than it would in production.
-func (h *serviceHistory) excusesDelay(faults []driver.Fault) bool {
+// excusesDelay reports whether some fault delays the requests of a given time for longer than it would in production.
+func (h *serviceHistory) excusesDelay(at time.Duration) bool {
+	faults := h.recentFaults(at)
 	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
 	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
 	isThrottled := func(f driver.Fault) bool { return f.Distant && h.slowAtDistance }
@@ -339,8 +358,9 @@ func (h *serviceHistory) checkWaits() (violations []check.Violation) {
 		}
 		for _, f := range h.cutOff(w) {
 			due := f.From + serviceTime
-			isSilent := func(other driver.Fault) bool { return other.Silent || other.Effect == driver.Unbounded }
-			if w.ended > due && f.To > due && !slices.ContainsFunc(h.faults.During(driver.Period{From: f.From, To: due}), isSilent) {
+			notice := driver.Period{From: f.From, To: due}
+			isSilent := slices.ContainsFunc(h.faults.Of(w.node, notice), func(own driver.Fault) bool { return own.Silent })
+			if w.ended > due && f.To > due && !isSilent && h.faults.KeepMajority(notice) {
 				violations = append(violations, driver.NewViolation(StaleWaitersDropped, due,
 					"a client was still blocked %v after %s had been cut off, in %s", serviceTime, w.node, w.text))
 			}

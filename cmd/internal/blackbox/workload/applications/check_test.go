@@ -7,6 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver/drivertest"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
@@ -300,5 +301,47 @@ func TestDistanceExcusesAPauseOnlyIfTheSimulationSlowsWrites(t *testing.T) {
 		h := historyWith(distant)
 		h.slowAtDistance = test.slowAtDistance
 		drivertest.ExpectOnly(t, test.want, h.checkServed(trackWith(test.pause), distant.Period))
+	}
+}
+
+func TestSlowNodeExcusesOnlyUntilItHasRecovered(t *testing.T) {
+	for until, want := range map[float64]string{35: "", 11: ApplicationsServed} {
+		h := historyWith(faultOn("a", driver.Impaired, 10, until))
+		h.timeout, h.tracks = time.Second, []*serviceTrack{trackWith(between(30, 40))}
+		drivertest.ExpectOnly(t, want, h.check())
+	}
+}
+
+func TestSmallLimitsExcuseOnlyTheirOwnErrors(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		history serviceHistory
+		failure serviceFailure
+		want    string
+	}{
+		{"a timeout of the node", serviceHistory{timeout: time.Second}, serviceFailure{Period: between(30, 31), code: "UNKNOWN"}, ""},
+		{"an error at once", serviceHistory{timeout: time.Second}, serviceFailure{Period: between(30, 30.1), code: "UNKNOWN"}, ApplicationsServed},
+		{"an overload", serviceHistory{throttled: true}, serviceFailure{Period: between(30, 30.1), code: "OVERLOADED"}, ""},
+		{"another error", serviceHistory{throttled: true}, serviceFailure{Period: between(30, 30.1), code: "CLUSTERDOWN"}, ApplicationsServed},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			h := test.history
+			test.failure.isReply = true
+			h.end, h.tracks = time.Minute, []*serviceTrack{trackWith(driver.Period{}, test.failure)}
+			drivertest.ExpectOnly(t, test.want, h.check())
+		})
+	}
+}
+
+func TestOnlyNeededExemptionsAreCounted(t *testing.T) {
+	damaged := faultOn("a", driver.Impaired, 20, 25)
+	damaged.Exemption = exempt.DamagedDisk
+	for node, want := range map[string][]string{"a": {exempt.DamagedDisk.Name}, "b": nil} {
+		h := historyWith(damaged)
+		h.Tally, h.breaks = new(exempt.Tally), []brokenConnection{{node: node, at: seconds(22)}}
+		h.check()
+		if got := h.Names(); !slices.Equal(got, want) {
+			t.Errorf("a break at node %s has counted %v, want %v", node, got, want)
+		}
 	}
 }

@@ -33,8 +33,10 @@ func TestCutOffSentinelsMustLoseTheirSubscribers(t *testing.T) {
 	}
 }
 
-func TestOnlyAFaultExcusesAnIgnoredFailover(t *testing.T) {
-	for want, h := range map[string]*serviceHistory{FailoversObeyed: historyWith(), "": historyWith(faultOn("b", driver.Down, 19, 25))} {
+func TestOnlyAnotherOrderExcusesAnIgnoredFailover(t *testing.T) {
+	for want, order := range map[string]driver.Period{FailoversObeyed: between(10, 11), "": between(20.5, 20.6)} {
+		h := historyWith(faultOn("b", driver.Down, 19, 25))
+		h.faults.Handovers = []driver.Handover{{Period: order, Former: "c"}}
 		h.failovers = []failover{{Period: between(20, 21), sentinel: "a", ignored: true}}
 		drivertest.ExpectOnly(t, want, h.check())
 	}

@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -15,8 +16,8 @@ const FailoversObeyed = "failovers-obeyed"
 // noticeTime is how long a healthy node may take to learn of a switch, and its client to notice a closed connection.
 const noticeTime = 2500 * time.Millisecond
 
-// A failover is a SENTINEL FAILOVER that may have had an effect. It excuses one switch: each Sentinel may change its answer
-// once, and the former master may close the standalone connections that it had as the master.
+// A failover is a [driver.Handover], or a SENTINEL FAILOVER that may have had an effect. It excuses one switch: each Sentinel may
+// change its answer once, and the former master may close the standalone connections that it had as the master.
 type failover struct {
 	driver.Period
 	sentinel string
@@ -53,6 +54,14 @@ func (a *applications) orderFailovers(c *driver.Client) {
 	}
 }
 
+// addHandovers adds the switches that the operator of the plan has ordered.
+func (h *serviceHistory) addHandovers() {
+	for _, one := range h.faults.Handovers {
+		h.failovers = append(h.failovers, failover{Period: one.Period, former: one.Former})
+	}
+	slices.SortStableFunc(h.failovers, func(a, b failover) int { return cmp.Compare(a.From, b.From) })
+}
+
 // mayDepose reports whether the failover may have taken the role of master from a node, with an effect in a period.
 func (f failover) mayDepose(node string, p driver.Period) bool {
 	return (f.former == "" || f.former == node) && f.From <= p.To && p.From <= f.To+noticeTime
@@ -75,16 +84,11 @@ func (h *serviceHistory) slowDrainTime(pause driver.Period) (total time.Duration
 	return total
 }
 
-// checkFailovers allows the former master to return only because of a fault that has just begun or ended.
+// checkFailovers allows the former master to return only if another order has moved the role again.
 func (h *serviceHistory) checkFailovers() (violations []check.Violation) {
 	for _, f := range h.failovers {
-		recent := driver.Period{From: f.From - serviceTime, To: f.To}
-		interferes := func(one driver.Fault) bool {
-			isUnsteady := one.Effect == driver.Impaired || one.Effect == driver.Unbounded
-			changes := recent.Contains(one.From) || recent.Contains(one.To)
-			return isUnsteady || (changes && one.Effect != driver.Election)
-		}
-		if f.ignored && !h.Excuses(exempt.FailoverNearFault, slices.ContainsFunc(h.faults.During(recent), interferes)) {
+		isUndone := slices.ContainsFunc(h.faults.Handovers, func(one driver.Handover) bool { return one.Within(f.Period).Length() >= 0 })
+		if f.ignored && !h.Excuses(exempt.OrderedFailover, isUndone) {
 			violations = append(violations, driver.NewViolation(FailoversObeyed, f.To,
 				"%s accepted SENTINEL FAILOVER, but still names the same master", f.sentinel))
 		}

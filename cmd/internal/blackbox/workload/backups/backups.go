@@ -138,7 +138,7 @@ func (t *teller) hurry(condition func() bool) {
 }
 
 // takeBackup asks a node for a backup, and adds it to the history. An impatient client leaves early. It reports whether
-// the node sent a file or refused for lack of space, which a retry would not change.
+// the node sent a file.
 func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 	defer c.Disconnect()
 	if !c.Do(driver.Read("REPLCONF", "rdb-only", 1)).OK() {
@@ -185,7 +185,7 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 		if strings.Contains(refusal, busyWithBackup) {
 			b.busyNodes = append(b.busyNodes, c.ConnectedTo)
 		}
-		return c.Excuses(exempt.NoMemoryForBackup, strings.Contains(refusal, noMemoryForBackup))
+		return false
 	}
 	call.Outcome, call.Error = driver.Succeeded, ""
 	c.Report.Succeeded[call.Command]++
@@ -232,7 +232,6 @@ func receiveBackup(in *bufio.Reader) (file []byte, refusal string, err error) {
 // These are parts of the errors with which a node refuses a backup.
 const (
 	busyWithBackup     = "already sending a backup"
-	noMemoryForBackup  = "but this node can spare only"
 	spoolFile          = ".understudy-spool-"
 	stoppedBackup      = "context canceled" // the node is shutting down
 	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
@@ -241,7 +240,7 @@ const (
 // isBackupRefusal reports whether docs/backup-reference.md allows an error that arrives after the given time.
 func isBackupRefusal(text string, after time.Duration) bool {
 	const shortestStall = 45 * time.Second // the stall timeout of a minute, measured by a fast clock
-	for _, allowed := range []string{busyWithBackup, noMemoryForBackup, stoppedBackup, disconnectedBackup, "LOADING"} {
+	for _, allowed := range []string{busyWithBackup, stoppedBackup, disconnectedBackup, "LOADING"} {
 		if strings.Contains(text, allowed) {
 			return true
 		}

@@ -94,10 +94,10 @@ func Run(w *driver.Workload) {
 				s.changeFreshKeys(c)
 			}
 		}
+		s.recordExpiries(c.ClockFaults()) // before the trackers wait for their last invalidations
 		s.readFinalReplies(c)
 	})
 	w.Join()
-	s.recordExpiries()
 	s.history.Calm = w.CalmPeriods()
 	w.Fail(coherence.Check(&s.history)...)
 	invalidated := func(c *coherence.Cache) bool { return len(c.Invalidations) > 0 }
@@ -108,8 +108,10 @@ func (s *caches) flush(c *driver.Client) {
 	for range 2 {
 		c.SleepUnless(time.Duration(c.Rand.Int64N(int64(c.Duration/2+1))), c.Stopped)
 		flush := driver.Pick(c.Rand, []driver.Command{driver.Write("FLUSHDB"), driver.Write("SWAPDB", cacheDatabase, otherCacheDatabase)})
-		r := c.Send(driver.Pick(c.Rand, []driver.Way{driver.Plain, driver.Transaction}), flush)[0]
-		s.flushes = append(s.flushes, driver.Period{From: r.Began, To: r.Ended})
+		s.flushes = append(s.flushes, driver.Period{From: c.Now(), To: driver.Endless})
+		if r := c.Send(driver.Pick(c.Rand, []driver.Way{driver.Plain, driver.Transaction}), flush)[0]; r.Outcome != driver.Unknown {
+			s.flushes[len(s.flushes)-1].To = r.Ended
+		}
 	}
 }
 
@@ -211,15 +213,19 @@ func (s *caches) expire(c *driver.Client, pair cachePair) {
 	r := c.Send(c.DrawWay(), one)[0]
 	s.offer(c, pair)
 	earliest, latest := r.Began+ttl-time.Millisecond, r.Ended+ttl+removalTime
-	if r.OK() && driver.Number(r.Value) == 1 && !c.Excuses(exempt.WrongClocks, latest >= c.Conditions.RightClocksUntil()) {
-		change := coherence.Change{Key: key, Cause: "expiry", Began: earliest, Ended: latest, Expiry: true}
+	if r.OK() && driver.Number(r.Value) == 1 {
+		change := coherence.Change{Key: key, Cause: "expiry", Began: earliest, Ended: latest, IsUncertain: pair.cacheType == cacheHashes}
 		s.expiries = append(s.expiries, pendingExpiry{change, r.Began})
 	}
 }
 
 // recordExpiries adds the expiries to the history, except for those whose keys may have been flushed before their deadlines.
-func (s *caches) recordExpiries() {
+func (s *caches) recordExpiries(faults driver.Faults) {
 	for _, e := range s.expiries {
+		if clockError := faults.ClockError(driver.Period{From: e.setAt, To: driver.Endless}); s.history.Excuses(exempt.WrongClocks, clockError > 0) {
+			e.Began, e.Ended = max(e.setAt, e.Began-clockError), e.Ended+clockError
+			e.IsUncertain = e.IsUncertain || clockError > driver.RecoveryTime/2
+		}
 		cameFirst := func(flush driver.Period) bool { return flush.To > e.setAt && flush.From < e.Began }
 		if !s.history.Excuses(exempt.FlushedBeforeExpiry, slices.ContainsFunc(s.flushes, cameFirst)) {
 			s.history.Changes = append(s.history.Changes, e.Change)

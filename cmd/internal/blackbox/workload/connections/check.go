@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
@@ -47,7 +48,9 @@ func (d *dialogue) listen(c *driver.Client) bool {
 		}
 		r := driver.Result{Value: v, Outcome: c.Judge(one, v)}
 		c.Count(one, r)
-		d.replies = append(d.replies, heardReply{text: driver.Spell(v), at: c.Now(), refused: r.Outcome == driver.Refused})
+		isLoading := func(item reply.Value) bool { return item.IsError() && driver.ErrorCode(item) == "LOADING" }
+		refused := r.Outcome == driver.Refused || slices.ContainsFunc(v.Items, isLoading) // as PING in a transaction may be
+		d.replies = append(d.replies, heardReply{text: driver.Spell(v), at: c.Now(), refused: refused})
 	}
 	return true
 }
@@ -217,11 +220,7 @@ func (m *connectionModel) transact(name string) (pattern string) {
 	}
 	var replies []string
 	for _, line := range queued {
-		if strings.HasPrefix(line, "PING") { // it may return LOADING
-			replies = append(replies, "…")
-		} else {
-			replies = append(replies, m.run(line))
-		}
+		replies = append(replies, m.run(line))
 	}
 	return "*[" + strings.Join(replies, " ") + "]"
 }

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // An operator is a client that inspects and reconfigures nodes. For each inspection, the operator connects first, and
@@ -19,8 +18,6 @@ type operator struct {
 	label       string
 	inspections int
 	seen        dialogue
-	// flushPending is set once a SCRIPT FLUSH has had an unknown outcome, because it may still take effect.
-	flushPending bool
 }
 
 func (o *operator) start(w *driver.Workload) {
@@ -180,16 +177,10 @@ func (o *operator) scripts() {
 	o.Disconnect()
 	found := o.Pipeline(driver.Read("SCRIPT", "EXISTS", hash), driver.Read("EVALSHA_RO", hash, 0).MayFail())
 	isAnswered := found[0].OK() && found[1].Outcome != driver.Refused
-	isMissing := driver.Spell(found[0].Value) == "*[:0]" || driver.ErrorCode(found[1].Value) == "NOSCRIPT"
-	mayBeDropped := o.flushPending || o.Conditions.VolumeBytes > 0
-	if isAnswered && !o.Excuses(exempt.DroppedScripts, isMissing && mayBeDropped) {
+	if isAnswered {
 		o.note("a script that was loaded", driver.Spell(found[0].Value)+" "+driver.Spell(found[1].Value), "*[:1] $"+o.label)
 	}
-	if o.Conn == nil {
-		return
-	}
-	if r := o.Exchange(driver.Write("SCRIPT", "FLUSH"))[0]; !r.OK() {
-		o.flushPending = o.flushPending || r.Outcome == driver.Unknown
+	if o.Conn == nil || !o.Exchange(driver.Write("SCRIPT", "FLUSH"))[0].OK() {
 		return
 	}
 	if r := o.Exchange(driver.Read("SCRIPT", "EXISTS", hash))[0]; r.OK() {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // The checks of keyspace notifications. The rules are in docs/notifications.md.
@@ -21,6 +22,9 @@ const (
 type eventHistory struct {
 	expected []expectedEvents
 	watches  []*eventWatch
+	// mayExpireLate is set if wrong clocks can have moved a deadline beyond the end of the run.
+	mayExpireLate bool
+	*exempt.Tally
 }
 
 // An eventSource is a key and a kind of channel, which is "keyspace" or "keyevent".
@@ -75,7 +79,8 @@ func hasPrefix(all, prefix []string) bool {
 func (h *eventHistory) checkComplete(s *eventWatch) (violations []check.Violation) {
 	for _, e := range h.expected {
 		got := s.received[e.eventSource]
-		if e.Began > s.confirmedAt && (e.OK() || len(got) > 0) && len(got) < len(e.names) {
+		isIncomplete := e.Began > s.confirmedAt && (e.OK() || len(got) > 0) && len(got) < len(e.names)
+		if isIncomplete && !h.Excuses(exempt.WrongClocks, h.mayExpireLate && e.names[len(got)] == "expired") {
 			violations = append(violations, driver.NewViolation(EventsComplete, e.Ended,
 				"%s stayed connected, but received only the %s events %v of %s, instead of %v", s.name, e.kind, got, e.key, e.names))
 		}

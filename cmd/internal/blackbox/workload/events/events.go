@@ -28,7 +28,7 @@ type events struct {
 // written as the letter of its class, a colon and its name.
 type eventLife struct {
 	commands, ofA, ofB string
-	blocks, expires    bool
+	blocks             bool
 }
 
 var eventLives = []eventLife{
@@ -43,7 +43,7 @@ var eventLives = []eventLife{
 	{commands: "HSET A f 1; HINCRBY A f 1; HDEL A f", ofA: "n:new h:hset h:hincrby h:hdel g:del"},
 	{commands: "ZADD A 1 m; ZINCRBY A 1 m; ZPOPMIN A", ofA: "n:new z:zadd z:zincr z:zpopmin g:del"},
 	{commands: "XADD A 1-1 f 1; XDEL A 1-1", ofA: "n:new t:xadd t:xdel"},
-	{commands: "SET A 1 PX 50", ofA: "n:new $:set g:expire x:expired", expires: true},
+	{commands: "SET A 1 PX 50", ofA: "n:new $:set g:expire x:expired"},
 }
 
 // on returns the commands for two keys.
@@ -67,6 +67,7 @@ func (life eventLife) on(a, b string) (commands []driver.Command) {
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	e := &events{database: driver.Pick(w.Rand, []int{0, 0, 5}), writers: 2}
+	e.Tally = w.Tally
 	e.setting = driver.Pick(w.Rand, []string{"KEA", "KEAn", "KEAn", "KA", "Eg$lxn", "KEshzt"})
 	on := false
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
@@ -89,7 +90,7 @@ func Run(w *driver.Workload) {
 func (e *events) write(c *driver.Client) {
 	for c.TakePause() {
 		life, w := driver.Pick(c.Rand, eventLives), c.DrawWay()
-		if (life.blocks && w == driver.Scripted) || c.Excuses(exempt.WrongClocks, life.expires && c.Conditions.WrongClocks) {
+		if life.blocks && w == driver.Scripted {
 			continue
 		}
 		e.keys++
@@ -145,6 +146,9 @@ func (e *events) watch(c *driver.Client) {
 		e.watches = append(e.watches, s)
 		for c.Conn != nil && e.writers > 0 {
 			c.Listen(time.Second, handle)
+		}
+		if c.Conn != nil {
+			e.mayExpireLate = c.ClockFaults().ClockError(driver.Period{To: driver.Endless}) > driver.RecoveryTime/2
 		}
 		for deadline := c.Now() + driver.RecoveryTime; c.Conn != nil && len(e.checkComplete(s)) > 0 && c.Now() < deadline; {
 			c.Listen(time.Second, handle)

@@ -13,7 +13,7 @@ import (
 const (
 	// ExpiredStaysAbsent requires that a key or field does not return once a client has seen it expire.
 	ExpiredStaysAbsent = "expired-stays-absent"
-	// ExpiryIsPunctual requires that keys and fields expire at their deadline, unless clocks are wrong.
+	// ExpiryIsPunctual requires that keys and fields expire at their deadline, within the error of the clocks.
 	ExpiryIsPunctual = "expiry-is-punctual"
 )
 
@@ -25,8 +25,9 @@ type expiryDeadline struct{ earliest, latest time.Duration }
 
 // An expiryHistory is the life of a key or field after its acknowledged creation.
 type expiryHistory struct {
-	key      string
-	deadline expiryDeadline
+	key       string
+	createdAt time.Duration // when its first command was sent
+	deadline  expiryDeadline
 	// createdInSteps is set if the subject existed without a TTL at first, which a session may still see.
 	createdInSteps bool
 	// extension is the command that tried to change the deadline to extended, if there was one. Its outcome is Rejected
@@ -47,7 +48,7 @@ type expirySighting struct {
 	ttl       time.Duration // negative for none
 }
 
-func (h *expiryHistory) check(rightClocksUntil time.Duration, tally *exempt.Tally) (violations []check.Violation) {
+func (h *expiryHistory) check(faults driver.Faults, tally *exempt.Tally) (violations []check.Violation) {
 	for _, s := range h.sightings {
 		for _, earlier := range h.sightings {
 			if s.present && !earlier.present && !s.inSession && !earlier.inSession && earlier.Precedes(s.Timing) {
@@ -57,8 +58,12 @@ func (h *expiryHistory) check(rightClocksUntil time.Duration, tally *exempt.Tall
 		}
 	}
 	for _, s := range h.sightings {
-		problem, d := h.problemOf(s), h.deadlineFor(s)
-		if problem != "" && !tally.Excuses(exempt.WrongClocks, s.Ended >= rightClocksUntil && d.earliest != never) {
+		problem, d := h.problemOf(s, 0), h.deadlineFor(s)
+		if problem == "" {
+			continue
+		}
+		clockError := faults.ClockError(driver.Period{From: h.createdAt, To: s.Ended})
+		if !tally.Excuses(exempt.WrongClocks, h.problemOf(s, clockError) == "") {
 			return []check.Violation{driver.NewViolation(ExpiryIsPunctual, s.Ended,
 				"%s, which began at %v, found %s %s; its deadline was between %v and %v", s.text, s.Began, h.key, problem, d.earliest, d.latest)}
 		}
@@ -78,10 +83,10 @@ func (h *expiryHistory) deadlineFor(s expirySighting) expiryDeadline {
 	return expiryDeadline{h.extended.earliest, max(h.deadline.latest, h.extended.latest)}
 }
 
-func (h *expiryHistory) problemOf(s expirySighting) string {
+func (h *expiryHistory) problemOf(s expirySighting, clockError time.Duration) string {
 	const tolerance = time.Millisecond // keys expire "to the millisecond"
 	d := h.deadlineFor(s)
-	d.earliest, d.latest = d.earliest-tolerance, d.latest+tolerance
+	d.earliest, d.latest = d.earliest-tolerance-clockError, d.latest+tolerance+clockError
 	showsDeadline := s.hasTTL && !h.extension.MayHaveRun() && !s.inSession
 	mayPrecedeTTL := h.createdInSteps && (!s.hasTTL || s.ttl < 0)
 	switch {

@@ -50,18 +50,28 @@ func TestExpiryHistories(t *testing.T) {
 				deadline: expiryDeadline{100 * ms, 110 * ms}, sightings: test.sightings,
 				extension: drivertest.During(50, 51, test.extension), extended: expiryDeadline{200 * ms, 200 * ms},
 			}
-			drivertest.ExpectOnly(t, test.want, h.check(driver.Conditions{WrongClocks: test.wrongClocks}.RightClocksUntil(), nil))
+			var faults driver.Faults
+			if test.wrongClocks {
+				faults = wrongClock(0, time.Second)
+			}
+			drivertest.ExpectOnly(t, test.want, h.check(faults, nil))
 		})
 	}
 }
 
-func TestWrongClocksExcuseOnlyLaterDeadlines(t *testing.T) {
+// wrongClock returns a clock that is ahead from some time on.
+func wrongClock(from, by time.Duration) driver.Faults {
+	return driver.Faults{Clocks: []driver.ClockSample{{Period: driver.Period{From: from, To: driver.Endless}, Ahead: by}}}
+}
+
+func TestWrongClocksExcuseOnlyTheirError(t *testing.T) {
 	const ms = time.Millisecond
 	h := &expiryHistory{deadline: expiryDeadline{100 * ms, 110 * ms}, sightings: []expirySighting{{Timing: drivertest.During(60, 61, driver.Succeeded)}}}
-	drivertest.ExpectOnly(t, "", h.check(55*ms, nil))
-	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(65*ms, nil))
+	drivertest.ExpectOnly(t, "", h.check(wrongClock(55*ms, 40*ms), nil))
+	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(wrongClock(55*ms, 30*ms), nil))
+	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(wrongClock(65*ms, 40*ms), nil))
 	h.extension, h.extended = drivertest.During(50, 51, driver.Succeeded), expiryDeadline{never, never}
-	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(0, nil))
+	drivertest.ExpectOnly(t, ExpiryIsPunctual, h.check(wrongClock(0, 100_000*time.Hour), nil))
 }
 
 func TestSessionMaySeeKeyBeforeItsTTL(t *testing.T) {
@@ -69,6 +79,6 @@ func TestSessionMaySeeKeyBeforeItsTTL(t *testing.T) {
 	for ttl, want := range map[time.Duration]string{-time.Millisecond: "", time.Millisecond: ExpiryIsPunctual} {
 		late.ttl = ttl
 		h := &expiryHistory{createdInSteps: true, sightings: []expirySighting{late}}
-		drivertest.ExpectOnly(t, want, h.check(driver.Endless, nil))
+		drivertest.ExpectOnly(t, want, h.check(driver.Faults{}, nil))
 	}
 }

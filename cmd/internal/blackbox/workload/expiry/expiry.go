@@ -135,7 +135,7 @@ func (e *expiry) own(c *driver.Client) {
 		return
 	}
 	s.deadline, s.createdInSteps = t.deadline(c, results[len(results)-1]), !w.Atomic() && len(commands) > 1
-	e.subjects = append(e.subjects, s)
+	s.createdAt, e.subjects = results[0].Began, append(e.subjects, s)
 	switch {
 	case s.watched:
 		s.watch(c, other)
@@ -290,7 +290,7 @@ func (e *expiry) observe(c *driver.Client) {
 // checkAll looks at every subject once more, and checks its history.
 func (e *expiry) checkAll(c *driver.Client) {
 	const subjectsPerPipeline = 64
-	seenBoth := false
+	seenBoth, faults := false, c.ClockFaults()
 	for subjects := range slices.Chunk(e.subjects, subjectsPerPipeline) {
 		var probes []expiryProbe
 		var commands []driver.Command
@@ -306,7 +306,7 @@ func (e *expiry) checkAll(c *driver.Client) {
 		for i, s := range subjects {
 			present := probes[i].record(c, results[i], i)
 			seenBoth = seenBoth || (!present && s.sightings[0].present)
-			c.Fail(s.check(c.Conditions.RightClocksUntil(), c.Tally)...)
+			c.Fail(s.check(faults, c.Tally)...)
 		}
 	}
 	c.Require(seenBoth, "nothing was seen both before and after its deadline")

@@ -15,6 +15,8 @@ const (
 	// A pop is near a fault if it began at most aftermath after the fault, or ended at most confirmationLag before it. The master
 	// may still change that long after a fault.
 	aftermath, confirmationLag = 5 * time.Second, time.Second
+	// slowConfirmationLag allows for three lost messages, each of which is sent again after a second.
+	slowConfirmationLag = confirmationLag + 3*time.Second
 )
 
 // history is what the clients have seen.
@@ -88,13 +90,14 @@ func (j *job) lost() check.Violation {
 func (h *history) check(faults driver.Faults, c driver.Conditions) (violations []check.Violation) {
 	for _, j := range h.pushed {
 		for _, absence := range j.absences {
-			if h.isTooLong(j.queue, absence, faults) && !h.Excuses(exempt.WrongClocks, absence.To >= c.RightClocksUntil()) {
+			shortened := driver.Period{From: absence.From, To: absence.To - min(faults.ClockError(absence), returnLimit)}
+			if h.isTooLong(j.queue, absence, faults) && !h.Excuses(exempt.WrongClocks, !h.isTooLong(j.queue, shortened, faults)) {
 				violations = append(violations, driver.NewViolation(check.JobsKept, absence.To,
 					"job %s was neither received nor queued for %v, although a healthy majority existed", j.name, absence.Length()))
 			}
 		}
 		for _, d := range j.deliveries {
-			if j.wasSeenAfter(d) && (c.Planned || !h.Excuses(exempt.JobNearFault, d.isNear(faults))) {
+			if j.wasSeenAfter(d) && (c.Planned || !h.mayRepeat(d, faults, c)) {
 				violations = append(violations, driver.NewViolation(check.JobsNotRepeated, d.To,
 					"job %s was received from %s, and returned to its queue although no fault was near", j.name, d.address))
 			}
@@ -104,23 +107,41 @@ func (h *history) check(faults driver.Faults, c driver.Conditions) (violations [
 }
 
 // isTooLong reports whether a job of a queue must have returned during an absence. Between two readings, the job may have
-// returned and been lost again, to another fault or to another unanswered pop. Such a pop only restarts the time limit, and only
-// for as many jobs as it can take.
+// returned and been lost again, to another fault or to another unanswered pop. Each only restarts the time limit, and a pop does so
+// only for as many jobs as it can take.
 func (h *history) isTooLong(queue string, absence driver.Period, faults driver.Faults) bool {
 	for due := absence.From + returnLimit; due < absence.To; {
 		whole, later := driver.Period{From: absence.From, To: due}, driver.Period{From: absence.From + aftermath, To: due}
-		changes := func(f driver.Fault) bool { return later.Contains(f.From) || later.Contains(f.To) }
-		if h.Excuses(exempt.JobLostAgain, !faults.KeepMajority(whole) || slices.ContainsFunc(faults.List, changes)) {
-			return false
+		restart := lastDisturbance(faults, whole)
+		if taken, last := h.lostPops(queue, later); taken >= h.countAbsent(queue, whole) {
+			restart = max(restart, last)
 		}
-		taken, last := h.lostPops(queue, later)
-		if taken < h.countAbsent(queue, whole) || last+returnLimit <= due {
+		if !h.Excuses(exempt.JobLostAgain, restart+returnLimit > due) {
 			return true
 		}
-		h.Note(exempt.JobLostAgain)
-		due = last + returnLimit
+		due = restart + returnLimit
 	}
 	return false
+}
+
+// lastDisturbance returns until when the faults of a period can have taken a job again, or have kept it from returning.
+func lastDisturbance(faults driver.Faults, p driver.Period) (last time.Duration) {
+	stable := faults.StablePeriods(p.To)
+	if len(stable) == 0 || stable[len(stable)-1].To < p.To {
+		return p.To
+	}
+	if !faults.KeepMajority(p) {
+		last = stable[len(stable)-1].From + aftermath
+	}
+	later := driver.Period{From: p.From + aftermath, To: p.To}
+	for _, f := range faults.List {
+		for _, at := range []time.Duration{f.From, f.To} {
+			if later.Contains(at) {
+				last = max(last, at+aftermath)
+			}
+		}
+	}
+	return last
 }
 
 // lostPops returns how many jobs the unanswered pops of a period can have taken from a queue, and when the last such pop ended.
@@ -145,9 +166,26 @@ func (h *history) countAbsent(queue string, p driver.Period) (jobs int) {
 	return jobs
 }
 
-func (d delivery) isNear(faults driver.Faults) bool {
-	isFailure := func(f driver.Fault) bool { return f.Effect != driver.Election }
-	return slices.ContainsFunc(faults.During(driver.Period{From: d.From - aftermath, To: d.To + confirmationLag}), isFailure)
+// mayRepeat reports whether a job may return after a delivery.
+func (h *history) mayRepeat(d delivery, faults driver.Faults, c driver.Conditions) bool {
+	return h.Excuses(exempt.JobNearFault, d.isNear(faults, confirmationLag)) ||
+		h.Excuses(exempt.SlowConfirmation, (c.Busy || c.Throttled) && d.isNear(faults, slowConfirmationLag))
+}
+
+// isNear reports whether a fault can have stopped the confirmation of a delivery, which may take as long as lag. A node that stays
+// down or cut off takes no further jobs with it.
+func (d delivery) isNear(faults driver.Faults, lag time.Duration) bool {
+	near := driver.Period{From: d.From - aftermath, To: d.To + lag}
+	deposes := func(h driver.Handover) bool { return h.Forced && h.Within(near).Length() >= 0 }
+	return slices.ContainsFunc(faults.Handovers, deposes) || slices.ContainsFunc(faults.During(near), func(f driver.Fault) bool {
+		switch {
+		case f.Effect == driver.Election || (f.Exemption != nil && f.Exemption != exempt.WideFault):
+			return false
+		case f.Effect == driver.Down || f.Effect == driver.CutOff:
+			return near.Contains(f.From) || near.Contains(f.To)
+		}
+		return true
+	})
 }
 
 // wasSeenAfter reports whether a job was certainly in its queue again after a delivery.

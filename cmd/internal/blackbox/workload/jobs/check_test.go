@@ -6,6 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 func TestHistories(t *testing.T) {
@@ -17,20 +18,27 @@ func TestHistories(t *testing.T) {
 	}
 	twice := job{deliveries: []delivery{{Period: seconds(20, 21)}, {Period: seconds(30, 31)}}}
 	late := job{absences: []driver.Period{seconds(20, 36)}}
+	veryLate := job{absences: []driver.Period{seconds(20, 55)}}
+	lossy := driver.Fault{Period: seconds(0, 60), Effect: driver.Unbounded, Exemption: exempt.LossyNetwork}
 	for name, test := range map[string]struct {
 		job     job
 		faults  []driver.Fault
 		planned bool
 		want    string
 	}{
-		"received once":            {job: job{deliveries: twice.deliveries[:1], queuedAt: 20 * time.Second}},
-		"received and queued":      {job: job{deliveries: twice.deliveries[:1], queuedAt: time.Minute}, want: check.JobsNotRepeated},
-		"repeated at a crash":      {job: twice, faults: []driver.Fault{down("a", 21, 23)}},
-		"repeated before a crash":  {job: twice, faults: []driver.Fault{down("a", 25, 33)}, want: check.JobsNotRepeated},
-		"repeated in planned work": {job: twice, faults: []driver.Fault{down("a", 21, 23)}, planned: true, want: check.JobsNotRepeated},
-		"returned in time":         {job: job{absences: []driver.Period{seconds(20, 34)}}},
-		"late with a majority":     {job: late, faults: []driver.Fault{down("a", 19, 99)}, want: check.JobsKept},
-		"late without a majority":  {job: late, faults: []driver.Fault{down("a", 19, 99), down("b", 19, 99)}},
+		"received once":                 {job: job{deliveries: twice.deliveries[:1], queuedAt: 20 * time.Second}},
+		"received and queued":           {job: job{deliveries: twice.deliveries[:1], queuedAt: time.Minute}, want: check.JobsNotRepeated},
+		"repeated at a crash":           {job: twice, faults: []driver.Fault{down("a", 21, 23)}},
+		"repeated before a crash":       {job: twice, faults: []driver.Fault{down("a", 25, 33)}, want: check.JobsNotRepeated},
+		"repeated in planned work":      {job: twice, faults: []driver.Fault{down("a", 21, 23)}, planned: true, want: check.JobsNotRepeated},
+		"repeated in a long absence":    {job: twice, faults: []driver.Fault{down("a", 1, 99)}, want: check.JobsNotRepeated},
+		"repeated on a lossy network":   {job: twice, faults: []driver.Fault{lossy}, want: check.JobsNotRepeated},
+		"late after another fault":      {job: veryLate, faults: []driver.Fault{down("a", 26, 27)}, want: check.JobsKept},
+		"in time after another fault":   {job: veryLate, faults: []driver.Fault{down("a", 26, 40)}},
+		"late after a majority returns": {job: veryLate, faults: []driver.Fault{down("a", 19, 99), down("b", 19, 22)}, want: check.JobsKept},
+		"returned in time":              {job: job{absences: []driver.Period{seconds(20, 34)}}},
+		"late with a majority":          {job: late, faults: []driver.Fault{down("a", 19, 99)}, want: check.JobsKept},
+		"late without a majority":       {job: late, faults: []driver.Fault{down("a", 19, 99), down("b", 19, 99)}},
 	} {
 		h, got := history{pushed: []*job{&test.job}}, ""
 		for _, v := range h.check(driver.Faults{Tolerated: 1, List: test.faults}, driver.Conditions{Planned: test.planned}) {

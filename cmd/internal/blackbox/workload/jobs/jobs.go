@@ -45,10 +45,11 @@ func Run(w *driver.Workload) {
 	for range workers {
 		w.Spawn(driver.Options{Steady: true, Direct: true}, h.work)
 	}
-	if w.Conditions.Simulated && w.Rand.IntN(2) == 0 {
+	isSimulated := !w.Excuses(exempt.RealSkip, !w.Conditions.Simulated)
+	if isSimulated && w.Rand.IntN(2) == 0 {
 		w.Spawn(driver.Options{Steady: true}, h.leave)
 	}
-	if w.Conditions.Simulated && !w.Excuses(exempt.OldLevelSkip, w.Conditions.OldLevel) && !w.SavesSpace() {
+	if isSimulated && !w.SavesSpace() {
 		w.Spawn(driver.Options{Steady: true, Direct: true}, h.readSlowly)
 	}
 	w.Spawn(driver.Options{Steady: true}, h.watch)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/sim/check"
-	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // readSlowly takes a long job from a queue of its own, and reads it steadily for longer than a store waits for a confirmation.
@@ -36,7 +35,7 @@ func (h *history) readSlowly(c *driver.Client) {
 	}
 	d.To = c.Now()
 	r := c.Do(driver.Read("LINDEX", queue, 0))
-	if r.OK() && len(r.Value.Text) > 0 && !c.Excuses(exempt.JobNearFault, d.isNear(c.InjectedFaults())) {
+	if r.OK() && len(r.Value.Text) > 0 && !h.mayRepeat(d, c.InjectedFaults(), c.Conditions) {
 		c.Failf(check.JobsNotRepeated, "a job returned to its queue while its worker was steadily reading it for %v", d.Length())
 	}
 }

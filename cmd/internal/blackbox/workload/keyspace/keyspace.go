@@ -4,6 +4,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -326,10 +327,23 @@ func (c *keyspaceClient) readAll() {
 		step := keyspaceStep{name: "MGET", db: db}
 		step.reply = c.describe(step, results[0].Value)
 		c.add([]keyspaceStep{step}, results[0])
-		_, counts, listed := strings.Cut(string(results[1].Text), "db"+name+":keys=")
-		count, _, _ := strings.Cut(counts, ",")
-		if listed && c.unknown == 0 {
-			c.add([]keyspaceStep{{name: "DBSIZE", db: db, reply: count}}, results[1])
+		if c.unknown == 0 {
+			c.addCount(db, results[1], strings.Trim(step.reply, ",") == "")
 		}
 	}
+}
+
+// addCount records the number of keys in a reply of INFO. That reply omits an empty database, and all databases if a partition is slow
+// to answer, so a database that has keys is asked for again.
+func (c *keyspaceClient) addCount(db int, info driver.Result, isEmpty bool) {
+	label := "db" + c.databases[db] + ":keys="
+	if !isEmpty && !strings.Contains(string(info.Text), label) {
+		c.Eventually(func() bool {
+			info = c.Do(driver.Read("INFO", "keyspace"))
+			return strings.Contains(string(info.Text), label)
+		})
+	}
+	_, counts, _ := strings.Cut(string(info.Text), label)
+	count, _, _ := strings.Cut(counts, ",")
+	c.add([]keyspaceStep{{name: "DBSIZE", db: db, reply: cmp.Or(count, "0")}}, info)
 }

@@ -64,6 +64,7 @@ func Run(base *driver.Workload) {
 	if !ok {
 		return
 	}
+	w.Note(exempt.LateStart)
 	w.Sleep(startTime)
 	longPause := shortestPause + time.Duration(w.Rand.Int64N(int64(longestPause-shortestPause)))
 	w.hogsAt = w.Now() + calmTime

@@ -52,8 +52,9 @@ func Run(w *driver.Workload) {
 	if roundTrip := w.Conditions.FarRoundTrip; roundTrip > 0 {
 		// A router fetches one piece per round trip, and a simulation may reduce the pieces to a kilobyte.
 		const maxReadTime = 10 * time.Second
-		w.Note(exempt.ShortStrings)
-		size = min(size, w.Conditions.LargeBytes/2*max(int(maxReadTime/roundTrip), 4))
+		if most := w.Conditions.LargeBytes / 2 * max(int(maxReadTime/roundTrip), 4); w.Excuses(exempt.ShortStrings, size > most) {
+			size = most
+		}
 	}
 	if large := w.Conditions.LargeBytes; w.GoClient != nil && large < driver.CheapLargeBytes { // so that a download has several parts
 		size = max(size, 2*large)

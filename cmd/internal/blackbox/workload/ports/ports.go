@@ -100,7 +100,8 @@ func askForMaster(c *driver.Client) error {
 	command := driver.Read("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").MayFail()
 	r := c.Do(command)
 	master := driver.Texts(r.Value)
-	if len(master) != 2 || c.NodeOf(net.JoinHostPort(master[0], master[1])).StandaloneAddress == "" {
+	isMaster := func(n driver.Node) bool { return n.StandaloneAddress == net.JoinHostPort(master[0], master[1]) }
+	if len(master) != 2 || !slices.ContainsFunc(c.Nodes(), isMaster) {
 		return failure{command, r}
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/pubsub/delivery"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // pubsub is the state of the workload. A command that publishes may also append its first message's ID to some lists.
@@ -20,11 +21,13 @@ type pubsub struct {
 	lists   []string
 	lastID  int
 	history delivery.History
+	// uncounted has the periods in which a node has reported no pattern to a client that subscribes to one.
+	uncounted []driver.Period
 }
 
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
-	history := delivery.History{Lists: map[string][]int{}, SlowStart: w.Conditions.SlowStart, Tally: w.Tally}
+	history := delivery.History{Lists: map[string][]int{}, Tally: w.Tally}
 	names := w.ShortKeys(3)
 	p := &pubsub{lists: w.Padded(names), history: history}
 	// A shard channel has the same name as a channel, and may share its partition with a list.
@@ -50,11 +53,20 @@ func Run(w *driver.Workload) {
 		if p.readLists(c) {
 			p.history.Moves, p.history.Calm = p.readMoves(c), c.CalmPeriods()
 			w.Fail(delivery.Check(&p.history)...)
+			p.checkUncounted(w)
 		}
 	})
 	w.Join()
 	received := func(s *delivery.Subscriber) bool { return len(s.Deliveries) > 0 }
 	w.Require(slices.ContainsFunc(p.history.Subscribers, received), "no message was received")
+}
+
+func (p *pubsub) checkUncounted(w *driver.Workload) {
+	for _, u := range p.uncounted {
+		if !w.Excuses(exempt.NearFaults, !p.history.Calm.Covers(u.From, u.To)) {
+			w.Fail(driver.NewViolation(delivery.Counted, u.To, "a client subscribes to a pattern, but PUBSUB NUMPAT or INFO reported none to it"))
+		}
+	}
 }
 
 // readMoves returns the times at which the shard channels have moved.

@@ -10,7 +10,6 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/pubsub/delivery"
 	"github.com/understudy-kv/understudy/kv/reply"
-	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // subscriptionVerbs has the names of the commands and pushes for each kind of subscription.
@@ -130,8 +129,8 @@ func (s *subscriber) countOwnPatterns() {
 	results := s.Exchange(driver.Read("PUBSUB", "NUMPAT"), driver.Read("INFO", "stats"))
 	hasPattern := slices.ContainsFunc(s.active, func(one *delivery.Subscription) bool { return one.Kind == delivery.Pattern })
 	countsNone := (results[0].OK() && driver.Number(results[0].Value) == 0) || driver.Mentions(results[1].Value, "pubsub_patterns:0")
-	if hasPattern && countsNone && !s.Excuses(exempt.NearFaults, !s.Conditions.Calm) {
-		s.Failf(delivery.Counted, "%s subscribes to a pattern, but PUBSUB NUMPAT or INFO reported none", s.Name)
+	if hasPattern && countsNone {
+		s.uncounted = append(s.uncounted, driver.Period{From: results[0].Began, To: results[1].Ended})
 	}
 }
 

@@ -22,12 +22,9 @@ const (
 // A queueHistory has all pushes and pops on a few queues. The last pops take everything that is left.
 type queueHistory struct {
 	*exempt.Tally
-	pushes []*queuePush
-	pops   []*queuePop
-	moved  []string // the final content of the list to which pops move elements
-	// crowded is set if commands wait on so many keys that the order of waiters is approximate.
-	crowded     bool
-	conditions  driver.Conditions
+	pushes      []*queuePush
+	pops        []*queuePop
+	moved       []string // the final content of the list to which pops move elements
 	calm        driver.Calm
 	keyMoves    map[string][]time.Duration // see [driver.Config.KeyMoves]
 	refusals    map[string][]driver.Period // see [driver.Config.Refusals]
@@ -227,8 +224,9 @@ func (c *queueCheck) mayTimeOut(pop *queuePop) bool {
 	if pop.timeout == 0 {
 		return false
 	}
-	return pop.Ended-pop.Began >= pop.timeout || c.Excuses(exempt.DrainedPop, c.wasDrained(pop)) ||
-		c.Excuses(exempt.WrongClocks, pop.Ended >= c.conditions.RightClocksUntil())
+	wait := driver.Period{From: pop.Began, To: pop.Ended}
+	return wait.Length() >= pop.timeout || c.Excuses(exempt.DrainedPop, c.wasDrained(pop)) ||
+		c.Excuses(exempt.FastTimers, wait.Length()+c.faults.ClockGain(wait) >= pop.timeout)
 }
 
 // wasDrained reports whether a stopping node may have let a pop time out early. The rule is in the section "Draining clients" of
@@ -284,8 +282,7 @@ func (c *queueCheck) checkOvertaken(first *queuePop) {
 func (c *queueCheck) mayBeOvertaken(first *queuePop, at time.Duration) bool {
 	duringWait := func(p driver.Period) bool { return p.From < at && first.Began < p.To }
 	mayBeAbsent := at > first.Began+strictOrderTime && !c.calm.Covers(first.Began, at)
-	return c.Excuses(exempt.CrowdedWaiters, c.crowded) ||
-		c.Excuses(exempt.SkippedWaiter, mayBeAbsent || slices.ContainsFunc(c.refusals[first.address], duringWait)) ||
+	return c.Excuses(exempt.SkippedWaiter, mayBeAbsent || slices.ContainsFunc(c.refusals[first.address], duringWait)) ||
 		c.Excuses(exempt.MovedWaiter, slices.ContainsFunc(first.keys, func(key string) bool { return c.mayHaveFollowed(first, key, at) }))
 }
 

@@ -136,6 +136,11 @@ func TestQueueHistories(t *testing.T) {
 			drivertest.ExpectOnly(t, test.want, h.check())
 		})
 	}
+	for drift, want := range map[float64]string{0.3: "", 0.1: driver.WaitsEnd} {
+		clocks := []driver.ClockSample{{Period: driver.Period{To: driver.Endless}, Ahead: time.Hour, Drift: drift}}
+		h := queueHistory{pops: pops{pop(1, 9, driver.Succeeded, "", waits(10))}, faults: driver.Faults{Clocks: clocks}}
+		drivertest.ExpectOnly(t, want, h.check())
+	}
 	overtaken := queueHistory{pushes: pushes{a1, a2}, pops: pops{pop(2, 22, driver.Succeeded, "a2", parked), pop(4, 12, driver.Succeeded, "a1", parked)}}
 	for _, test := range []struct {
 		name, node string

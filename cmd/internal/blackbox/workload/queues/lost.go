@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
-	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // checkLost requires that an element disappears from its queue only through a pop whose outcome is unknown. The manual
@@ -82,7 +81,7 @@ func (c *queueCheck) silentTakers(push *queuePush) (pops []*queuePop) {
 // hasEnded reports whether a pop with an unknown outcome can no longer take effect at a given time.
 func (c *queueCheck) hasEnded(pop *queuePop, at time.Duration) bool {
 	end := pop.Ended + calmAfterlife
-	return at > end && c.calm.Covers(pop.Began, end) && !c.Excuses(exempt.SlowStart, c.conditions.SlowStart)
+	return at > end && c.calm.Covers(pop.Began, end)
 }
 
 // isBehindLeftover reports whether another element was ahead of an element from its push until the end of the run.

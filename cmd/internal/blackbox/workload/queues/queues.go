@@ -300,7 +300,7 @@ func (q *queues) checkAll(c *driver.Client) {
 		if !s.readRest(c) {
 			return
 		}
-		s.Tally, s.healedAt, s.conditions = c.Tally, c.HealedAt, c.Conditions
+		s.Tally, s.healedAt = c.Tally, c.HealedAt
 		s.faults, s.calm, s.refusals = faults, calm, refusals
 		s.keyMoves, s.waiterMoves = s.readMoves(c, c.KeyMoves), s.readMoves(c, c.WaiterMoves)
 		c.Fail(s.check()...)

@@ -89,7 +89,7 @@ func (r *waiterRound) block(w *driver.Waiter) {
 	}
 	const maxBlockingBytes = 1 << 20 // see docs/limits.md
 	if r.crowds && crowd*len(strings.Join(keys, "")) <= maxBlockingBytes {
-		keys, r.set.crowded = slices.Repeat(keys, crowd), true
+		keys = slices.Repeat(keys, crowd)
 	}
 	step := r.set.drawBlockingPop(w.Client, keys, 1, 0)
 	for !slices.Contains(step.pop.keys, r.key) {

@@ -80,11 +80,7 @@ func AwaitReplicas(w *driver.Workload) {
 			return problem == ""
 		}
 		deadline := c.Now() + c.Conditions.SnapshotTime(len(c.Nodes())-1)
-		mayStayFull := c.Conditions.VolumeBytes > 0 && !slices.Contains(c.Workloads, "fills")
 		for !c.Eventually(isReached) && !c.Canceled() {
-			if c.Excuses(exempt.FullDiskAtWait, mayStayFull) {
-				return
-			}
 			if !c.Excuses(exempt.SlowSnapshots, c.Now() < deadline) {
 				c.Failf(SlotsConverge, "in the healed cluster, %s", problem)
 				return

@@ -20,6 +20,9 @@ type streams struct {
 	all     []*streamHistory
 	created int
 	entries int
+	// vagueErrors has the waits that ended with the error for a deleted group, although the whole stream was deleted. A node sends that
+	// error if it cannot read the type of the key.
+	vagueErrors []driver.Period
 }
 
 const (
@@ -280,7 +283,7 @@ func (s *streams) directReaders(c *driver.Client) {
 			s.all = append(s.all, created...)
 			s.wakeFollowers(c, created, waiters, &running)
 		case waiters[0].Identify():
-			dismissConsumer(c, created, waiters[0], &running)
+			s.dismissConsumer(c, created, waiters[0], &running)
 		}
 		for _, w := range waiters {
 			if w.Blocked {
@@ -326,16 +329,17 @@ func (s *streams) wakeFollowers(c *driver.Client, some []*streamHistory, waiters
 }
 
 // dismissConsumer deletes the group or the stream of a blocked consumer, which must receive the error of docs/streams.md.
-func dismissConsumer(c *driver.Client, some []*streamHistory, w *driver.Waiter, running *sync.WaitGroup) {
+func (s *streams) dismissConsumer(c *driver.Client, some []*streamHistory, w *driver.Waiter, running *sync.WaitGroup) {
 	const groupGone = "NOGROUP the consumer group this client was blocked on no longer exists"
 	const streamGone = "UNBLOCKED the stream key no longer exists"
 	deletesKey := c.Rand.IntN(2) == 0
 	seen, one := &driver.WaitControl{}, consumeStreams(w.Client, some, []string{"BLOCK", "0"}).Command
 	w.Block(running, one, seen, func(r driver.Result) {
 		isRight := string(r.Text) == groupGone
-		if deletesKey {
-			isRight = string(r.Text) == streamGone || w.Excuses(exempt.DeletedStream, isRight)
+		if deletesKey && isRight {
+			s.vagueErrors = append(s.vagueErrors, driver.Period{From: r.Began, To: r.Ended})
 		}
+		isRight = isRight || (deletesKey && string(r.Text) == streamGone)
 		if r.OK() || (r.Outcome == driver.Rejected && !isRight) {
 			w.Failf(driver.WaitsEnd, "%s returned %s instead of the error for a deleted group or stream", one, driver.Show(r.Value))
 		}
@@ -371,6 +375,11 @@ func (s *streams) checkAll(c *driver.Client) {
 			entries: streamEntries(results[1].Value, []string{h.key})[h.key],
 		})
 		c.Fail(h.check()...)
+	}
+	for _, wait := range s.vagueErrors {
+		if !c.Excuses(exempt.NearFaults, !c.CalmPeriods().Covers(wait.From, wait.To)) {
+			c.Fail(driver.NewViolation(driver.WaitsEnd, wait.To, "the consumer of a deleted stream got the error for a deleted group"))
+		}
 	}
 	c.Require(delivered, "no entry was delivered to a consumer")
 }

@@ -68,7 +68,7 @@ func (h *history) expect(e expectation) { h.expectations = append(h.expectations
 // Run runs the workload and checks its history.
 func Run(w *driver.Workload) {
 	const writersPerLibrary = 3
-	if w.Conditions.Planned {
+	if w.Excuses(exempt.LateStart, w.Conditions.Planned) {
 		w.Sleep(formationTime)
 	}
 	h, jobs := &history{}, &queue{key: w.Name + ":jobs", taken: map[int64]int{}}

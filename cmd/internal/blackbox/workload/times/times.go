@@ -53,11 +53,11 @@ func Run(w *driver.Workload) {
 	}
 	w.Join()
 	w.Spawn(driver.Options{}, func(c *driver.Client) {
-		recorded := 0
+		recorded, clockError := 0, c.ClockFaults().ClockError(driver.Period{To: driver.Endless})
 		for _, key := range keys {
-			if results, ok := c.Insist(driver.Read("LRANGE", key, 0, -1)); ok && !c.Excuses(exempt.WrongClocks, c.Conditions.WrongClocks) {
+			if results, ok := c.Insist(driver.Read("LRANGE", key, 0, -1)); ok {
 				recorded += len(results[0].Items)
-				w.Fail(checkTimes(key, driver.Texts(results[0].Value), c.Now())...)
+				w.Fail(checkTimes(key, driver.Texts(results[0].Value), c.Now(), clockError, c.Tally)...)
 			}
 		}
 		w.Require(recorded > 0, "no time was recorded")
@@ -65,11 +65,12 @@ func Run(w *driver.Workload) {
 	w.Join()
 }
 
-func checkTimes(key string, list []string, at time.Duration) []check.Violation {
+func checkTimes(key string, list []string, at, clockError time.Duration, tally *exempt.Tally) []check.Violation {
 	previous := int64(0)
 	for _, text := range list {
 		n, _ := strconv.ParseInt(text, 10, 64)
-		if n <= previous {
+		mayGoBack := clockError > time.Second && previous-n <= clockError.Microseconds() // see docs/scripts.md
+		if n <= previous && !tally.Excuses(exempt.WrongClocks, mayGoBack) {
 			return []check.Violation{driver.NewViolation(ScriptTimeRises, at,
 				"scripts have appended the time %d and then %s to %s", previous, text, key)}
 		}

@@ -61,6 +61,7 @@ type twinWatch struct {
 func (h *twinHistory) check() (violations []check.Violation) {
 	for _, r := range h.replies {
 		got, want := r.normalize(r.subject, r.subjectPrefix), r.normalize(r.reference, r.referencePrefix)
+		h.Excuses(exempt.RoughTimes, driver.Spell(r.withoutTimes(r.reference)) != driver.Spell(r.reference))
 		if got != want && !h.excusesDifference(r) {
 			got, want = fromDifference(got, want)
 			violations = append(violations, driver.NewViolation(TwinsReplyAlike, r.at,
@@ -130,7 +131,22 @@ func fromDifference(a, b string) (string, string) {
 // normalize formats a reply without the parts that depend on clocks, on chance, or on the way in which the command was
 // sent.
 func (r twinReply) normalize(v reply.Value, prefix string) string {
-	switch name := r.command.row.Name; name {
+	v = r.withoutTimes(v)
+	if r.command.population() != nil {
+		v = r.withoutChoices(v)
+	}
+	if r.isInScript() {
+		v = driver.MapLeaves(v, asFromScript)
+	}
+	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis returns a different kind of null when a blocking command cannot block
+		v.Kind = '_'
+	}
+	return strings.ReplaceAll(driver.Spell(v), strings.TrimRight(prefix, driver.PaddingLetter), twinPlaceholder)
+}
+
+// withoutTimes rounds or removes what depends on the moment at which a command has run.
+func (r twinReply) withoutTimes(v reply.Value) reply.Value {
+	switch r.command.row.Name {
 	case "ttl", "httl":
 		v = roughTTL(v, 1)
 	case "pttl", "hpttl":
@@ -145,20 +161,12 @@ func (r twinReply) normalize(v reply.Value, prefix string) string {
 		if len(r.command.words) > 3 {
 			v = withoutDeliveryTimes(v)
 		}
-	case "spop", "srandmember", "hrandfield", "zrandmember":
-		v = r.withoutChoices(v)
 	case "dump":
 		if !v.IsError() && payloadHasTimes(v.Text) {
 			v.Text = nil
 		}
 	}
-	if r.isInScript() {
-		v = driver.MapLeaves(v, asFromScript)
-	}
-	if r.way.Atomic() && r.command.row.is("blocking") && v.Null { // Redis returns a different kind of null when a blocking command cannot block
-		v.Kind = '_'
-	}
-	return strings.ReplaceAll(driver.Spell(v), strings.TrimRight(prefix, driver.PaddingLetter), twinPlaceholder)
+	return v
 }
 
 // asFromScript removes the details that a value loses when it passes through Lua, and the script position that Lua adds

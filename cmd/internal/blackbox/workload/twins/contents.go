@@ -10,23 +10,24 @@ import (
 // twinContents has one line for each key of a family, in order. The lines of equal keys are equal in both families.
 type twinContents []string
 
-// audit reads both families of a retired pair. The reference is audited too, in case both have lost the same data.
-func (t *twins) audit(f *twinFamily) {
-	record := func(prefix string, allowed []twinContents) {
+// audit reads both families of a retired pair. The reference is audited too, in case both have lost the same data. It reports false
+// if faults have kept it from reading them.
+func (t *twins) audit(f *twinFamily) bool {
+	record := func(prefix string, allowed []twinContents) bool {
 		audit := twinAudit{prefix: prefix, allowed: allowed}
 		// A write whose outcome is unknown may take effect during one reading, but not during two.
 		for range len(allowed) {
 			contents, ok := t.readContents(prefix)
 			if !ok {
-				return
+				return false
 			}
 			audit.seen = append(audit.seen, contents)
 		}
 		audit.at = t.reference.Now()
 		t.history.audits = append(t.history.audits, audit)
+		return true
 	}
-	record(f.subjectPrefix, f.allowed)
-	record(f.referencePrefix, f.allowed[len(f.allowed)-1:])
+	return record(f.subjectPrefix, f.allowed) && record(f.referencePrefix, f.allowed[len(f.allowed)-1:])
 }
 
 // remove tries to delete the keys of a pair of families.

@@ -86,8 +86,7 @@ func (t *twins) run() {
 			t.history.Note(exempt.MixedOutcomes)
 			t.remove(t.twinFamily)
 		}
-		if len(t.retired) > maxRetiredTwins {
-			t.audit(t.retired[0])
+		if len(t.retired) > maxRetiredTwins && t.audit(t.retired[0]) {
 			t.remove(t.retired[0])
 			t.retired = t.retired[1:]
 		}
@@ -116,7 +115,7 @@ func (t *twins) beginFamily() {
 	}
 	g.Lifetime = func() int64 { return twinLifetime * (1 + g.Int64N(2)) }
 	g.Payload = func() string { return driver.Pick(c.Rand, t.payloads) }
-	if c.Excuses(exempt.WrongClocks, c.Conditions.WrongClocks) {
+	if c.Excuses(exempt.ClockSkip, c.Conditions.WrongClocks) {
 		g.Streams.MinIdle = 2 * twinLifetime * 1000
 	}
 
@@ -256,7 +255,7 @@ func (t *twins) runGroup(commands []twinCommand) bool {
 		w = guessing
 	}
 	inScript := w == driver.Scripted || w == guessing
-	commands = slices.DeleteFunc(commands, func(one twinCommand) bool { return !one.mayBeSent(w) })
+	commands = slices.DeleteFunc(commands, func(one twinCommand) bool { return t.history.Excuses(exempt.UnrepeatableCommands, !one.mayBeSent(w)) })
 	if len(commands) == 0 {
 		return true
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/workload/users/permission"
 	"github.com/understudy-kv/understudy/kv/reply"
-	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 // A member is a client that logs in as a restricted user.
@@ -95,9 +94,6 @@ func (m *member) authenticate(account *account, password int) bool {
 	}
 	r := m.Exchange(login.MayFail())[0]
 	attempt := account.record(m.Client, login.String(), r, permission.Rights{mayLogIn(password)})
-	if !r.OK() {
-		account.failedLogins = append(account.failedLogins, attempt)
-	}
 	if driver.ErrorCode(r.Value) == "NOPERM" {
 		attempt.Verdict = permission.Refused // the connection's previous user was deleted
 	}
@@ -258,9 +254,9 @@ func (a *administrator) changeDuringWait(area string) {
 		return
 	}
 	wait := drawWait(a.Client, area, token)
-	record := func(text string, r driver.Result, needs permission.Rights) {
+	record := func(text string, r driver.Result, needs permission.Rights) *permission.Attempt {
 		r.Ended = m.Now()
-		account.record(m.Client, text+wait.String(), r, m.stay, needs)
+		return account.record(m.Client, text+wait.String(), r, m.stay, needs)
 	}
 	first := driver.Result{Outcome: driver.Succeeded, Began: m.Now()}
 	if wait.Name() == "BLPOP" {
@@ -287,9 +283,9 @@ func (a *administrator) changeDuringWait(area string) {
 	switch revealed := m.Listen(revealTime, func(v reply.Value) bool { return driver.Mentions(v, token) && !v.IsError() }); {
 	case revealed:
 		record("a revelation after ", driver.Result{Outcome: driver.Succeeded, Began: triggered.Began}, wait.continues)
-	case m.Conn == nil && !m.Excuses(exempt.NearFaults, !m.Conditions.Calm):
+	case m.Conn == nil:
 		closed := driver.Result{Value: reply.Value{Kind: '-', Text: []byte("NOPERM")}, Began: first.Began}
-		record("the connection of ", closed, wait.needs)
+		account.closes = append(account.closes, record("the connection of ", closed, wait.needs))
 	case wait.closes && wait.Name() != "BLPOP":
 		began, echo := m.Now(), a.token()
 		if m.Converse(func(v reply.Value) bool { return driver.Mentions(v, echo) }, driver.Read("PING", echo)) {

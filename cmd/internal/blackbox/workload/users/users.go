@@ -37,8 +37,9 @@ type account struct {
 	rules   userRules // the last version that was acknowledged
 	history permission.History
 	// changes has the acknowledged changes. The version of each is in a sighting at the node that has acknowledged it.
-	changes      []change
-	failedLogins []*permission.Attempt
+	changes []change
+	// closes has the waits whose connections were closed. Only without a fault does that mean a denial.
+	closes []*permission.Attempt
 }
 
 type change struct {
@@ -78,9 +79,9 @@ func Run(w *driver.Workload) {
 	}
 	w.Join()
 	var attempts []*permission.Attempt
-	faults, calm := w.InjectedFaults(), w.CalmPeriods()
+	calm := w.CalmPeriods()
 	for _, a := range u.accounts {
-		w.Fail(a.check(faults, calm, w.Tally)...)
+		w.Fail(a.check(calm, w.Tally)...)
 		attempts = append(attempts, a.history.Attempts...)
 	}
 	denied := func(a *permission.Attempt) bool { return a.Verdict == permission.Denied }
@@ -88,22 +89,16 @@ func Run(w *driver.Workload) {
 }
 
 // check completes the history with what depends on the faults, and checks it.
-func (account *account) check(faults driver.Faults, calm driver.Calm, tally *exempt.Tally) []check.Violation {
+func (account *account) check(calm driver.Calm, tally *exempt.Tally) []check.Violation {
 	h := &account.history
 	for _, c := range account.changes {
 		if !tally.Excuses(exempt.NearFaults, !calm.Covers(c.From, c.To)) { // the reply waits for every reachable node
 			h.Sightings = append(h.Sightings, permission.Sighting{At: c.To, Version: c.version})
 		}
 	}
-	if violations := permission.Check(h); len(violations) == 0 {
-		return nil
-	}
-	losesUsers := func(f driver.Fault) bool {
-		return f.Exemption == exempt.DamagedDisk || f.Exemption == exempt.ChangedMembers
-	}
-	for _, login := range account.failedLogins {
-		if tally.Excuses(exempt.LostUsers, slices.ContainsFunc(faults.During(driver.Period{To: login.Ended}), losesUsers)) {
-			login.Verdict = permission.Refused
+	for _, closed := range account.closes {
+		if tally.Excuses(exempt.NearFaults, !calm.Covers(closed.Began, closed.Ended)) {
+			closed.Verdict = permission.Refused
 		}
 	}
 	return permission.Check(h)

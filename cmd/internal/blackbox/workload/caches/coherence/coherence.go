@@ -62,8 +62,8 @@ type Change struct {
 	Key          string
 	Cause        string
 	Began, Ended time.Duration
-	// Expiry is set if the times come from a TTL. A flush may have removed the key earlier.
-	Expiry bool
+	// IsUncertain is set for an expiry that may not happen before the run ends.
+	IsUncertain bool
 }
 
 // A History is what the caches and the writers saw. No two of its times are equal, except that the commands of a
@@ -131,7 +131,7 @@ func (h *History) Awaits(c *Cache) bool { return len(h.stale(c))+len(h.unreporte
 func (h *History) unreported(c *Cache) []Change {
 	return slices.DeleteFunc(slices.Clone(h.Changes), func(change Change) bool {
 		isOwed := c.HasPrefixOf(change.Key) && c.Started < change.Began
-		return !isOwed || c.invalidatedAt(change.Key, change.Began) != 0 || h.Excuses(exempt.BroadcastExpiry, change.Expiry)
+		return !isOwed || c.invalidatedAt(change.Key, change.Began) != 0 || h.Excuses(exempt.BroadcastExpiry, change.IsUncertain)
 	})
 }
 

@@ -146,8 +146,6 @@ type History struct {
 	Moves map[Topic][]time.Duration
 	Calm  driver.Calm
 	*exempt.Tally
-	// SlowStart is set if the nodes may take longer to start than a subscription waits.
-	SlowStart bool
 }
 
 // A published is a message together with its command.
@@ -211,8 +209,7 @@ func (h *History) isNearFault(from, to time.Duration) bool {
 }
 
 func (h *History) excusesDrop(s *Subscriber) bool {
-	return h.Excuses(exempt.MovedChannel, h.closedByMove(s)) || h.Excuses(exempt.SlowStart, h.closedBeforeStart(s)) ||
-		h.isNearFault(s.Closed, s.Closed)
+	return h.Excuses(exempt.MovedChannel, h.closedByMove(s)) || h.isNearFault(s.Closed, s.Closed)
 }
 
 // moveNotice is how far apart a move and the closing of its subscribers may be in a run without faults.
@@ -231,14 +228,6 @@ func (h *History) closedByMove(s *Subscriber) bool {
 		}
 	}
 	return false
-}
-
-// closedBeforeStart reports whether a connection ended before a slowly starting cluster had committed any command. SUBSCRIBE
-// ends that way while partition 0 has no leader.
-func (h *History) closedBeforeStart(s *Subscriber) bool {
-	committedEarlier := func(c *Command) bool { return c.Outcome == Committed && c.Ended < s.Closed }
-	isConfirmed := func(one *Subscription) bool { return one.Confirmed != 0 }
-	return h.SlowStart && !slices.ContainsFunc(h.Commands, committedEarlier) && !slices.ContainsFunc(s.Subscriptions, isConfirmed)
 }
 
 func (c *checker) fail(rule string, at time.Duration, format string, args ...any) {

@@ -105,12 +105,6 @@ func TestCheck(t *testing.T) {
 		{"too few receivers", Counted, func(h *History, _ *Subscriber) { h.Commands[0].Messages[0].Receivers = 0 }},
 		{"too many subscribers", Counted, func(h *History, _ *Subscriber) { h.Counts[0].Subscribers = 2 }},
 		{"too few subscribers", Counted, func(h *History, _ *Subscriber) { h.Counts[0].Subscribers = 0 }},
-		{"dropped before a slow start", "", func(h *History, s *Subscriber) {
-			h.SlowStart, h.Subscribers = true, append(h.Subscribers, &Subscriber{Dropped: true, Closed: 5})
-		}},
-		{"dropped after a slow start", Connected, func(h *History, s *Subscriber) {
-			h.SlowStart, h.Subscribers = true, append(h.Subscribers, &Subscriber{Dropped: true, Closed: 20})
-		}},
 		{"dropped without a fault", Connected, func(_ *History, s *Subscriber) { s.Dropped = true }},
 	} {
 		h := goodHistory()
