@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/reach"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
@@ -15,7 +16,7 @@ import (
 
 // A diskHistory is what the controller remembers about the space on one member's disk.
 type diskHistory struct {
-	known bool           // the node has reported to this controller
+	known bool           // this controller has had a report
 	state wire.DiskState // the last report, which also holds while the node restarts
 	// fullFor is for how long the disk has been full, and freeFor is for how long it has had free space since. A brief recovery does not
 	// reset fullFor, because each compaction frees a little.
@@ -30,16 +31,31 @@ func (h *diskHistory) isExhausted() bool { return h.state >= wire.DiskExhausted 
 // the node counts again.
 func (r *round) fullPeriod() time.Duration { return r.config.Stable / 2 }
 
+// diskState returns the current state of a node's disk, if that is known. A node whose answers are lost or too late may still
+// announce a full disk to the leaders, which then refuse data. The controller learns of that disk from the nodes that hear it.
+func (r *round) diskState(n *node) (state wire.DiskState, isKnown bool) {
+	if n.answers() {
+		return n.status.Disk.State, n.status.Recovered
+	}
+	for _, witness := range r.m.Members {
+		if h := reach.HearingOf(r.nodes[witness.ID].status.Hearings, n.ID); !h.Silent {
+			state = max(state, h.Disk)
+		}
+	}
+	return state, state >= wire.DiskFull
+}
+
 // observeSpace updates the history of each disk.
 func (r *round) observeSpace() {
 	for _, member := range r.m.Members {
 		n := r.nodes[member.ID]
-		if !n.status.Recovered {
+		state, isKnown := r.diskState(n)
+		if !isKnown {
 			continue
 		}
 		h := &n.space
 		wasFull := h.isFull()
-		h.known, h.state = true, n.status.Disk.State
+		h.known, h.state = true, state
 		switch {
 		case h.isFull() != wasFull:
 			h.freeFor = 0
@@ -62,8 +78,8 @@ func (r *round) observeSpace() {
 
 // isLeftBehind returns the LeftBehind mark that the map should have for n.
 func (r *round) isLeftBehind(n *node) bool {
-	switch {
-	case r.m.Level < store.FidelityLevel || !n.status.Recovered:
+	switch _, isKnown := r.diskState(n); {
+	case r.m.Level < store.FidelityLevel || !isKnown:
 		return n.LeftBehind
 	case n.LeftBehind:
 		return !r.hasRecovered(n) && !r.fillsWithOthers(n, wire.DiskFull)
@@ -80,7 +96,8 @@ func (r *round) isFullAlone(n *node) bool {
 func (r *round) awaitsMark() bool {
 	return r.m.Level >= store.FidelityLevel && slices.ContainsFunc(r.m.Members, func(member ring.Member) bool {
 		n := r.nodes[member.ID]
-		return !n.LeftBehind && n.status.Recovered && r.isFullAlone(n)
+		_, isKnown := r.diskState(n)
+		return !n.LeftBehind && isKnown && r.isFullAlone(n)
 	})
 }
 

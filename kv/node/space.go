@@ -1,6 +1,7 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -74,6 +75,15 @@ func leftBehind(m ring.Map) (ids []actors.NodeID) {
 		}
 	}
 	return ids
+}
+
+// withDiskStates returns a copy of the hearings with the states that the other nodes have announced for their disks.
+func (n *Node) withDiskStates(hearings []wire.Hearing) []wire.Hearing {
+	hearings = slices.Clone(hearings)
+	for i := range hearings {
+		hearings[i].Disk = n.space.planner.MemberState(hearings[i].Node)
+	}
+	return hearings
 }
 
 // carryOut sends the decisions of a plan to the actors that act on them.

@@ -172,7 +172,7 @@ func (n *Node) status() wire.NodeStatus {
 	}
 	s.UsersUnconfirmed = n.users.reported.admission == directory.Refused
 	if n.poll.heard != nil {
-		s.Hearings, s.Forgetful = n.poll.heard.list, n.poll.heard.forgetful
+		s.Hearings, s.Forgetful = n.withDiskStates(n.poll.heard.list), n.poll.heard.forgetful
 	}
 	if last := len(s.Replicas) - 1; last >= 0 && s.Replicas[last].Group == wire.DirectoryGroup {
 		s.Replicas, s.Directory = s.Replicas[:last], s.Replicas[last]

@@ -330,6 +330,8 @@ type Hearing struct {
 	// Flapping reports that the link has just broken twice in quick succession. It is set earlier than Unstable, which warns operators.
 	// A node that has withdrawn sets it for all its links.
 	Flapping bool
+	// Disk is the state that the other node has announced for its disk. It is DiskOK unless that disk is full.
+	Disk DiskState
 }
 
 // Lateness holds the bucket bounds of [Hearing.Late], in heartbeat intervals. A punctual heartbeat arrives one interval
@@ -531,6 +533,7 @@ func (h Hearing) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 15, h.LosesLargePackets)
 	b = field.AppendNumber(b, 16, uint64(h.LastRoundTrip))
 	b = field.AppendBool(b, 17, h.Flapping)
+	b = field.AppendNumber(b, 18, uint64(h.Disk))
 	return field.AppendBool(b, 5, h.Deaf)
 }
 
@@ -568,6 +571,8 @@ func DecodeHearing(b []byte) (Hearing, error) {
 			h.LastRoundTrip = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 17:
 			h.Flapping = d.Bool()
+		case 18:
+			h.Disk = DiskState(d.Byte())
 		}
 	}
 	d.Check(h.Node != 0)

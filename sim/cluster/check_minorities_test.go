@@ -65,6 +65,22 @@ func TestMinorityCheckFollowsStrikes(t *testing.T) {
 	}
 }
 
+// The node's answers reach the controller too late to count, but its heartbeats still announce the full disk to the leaders.
+func TestFullDiskBehindSlowLinksIsLeftBehind(t *testing.T) {
+	r := startedRun(t, "filled-volumes", 1, func(p *plan.Plan) {
+		p.Cluster = plan.Cluster{Nodes: 3, Partitions: 1, Replication: 3}
+		p.Absent, p.Lasting = nil, plan.Period{}
+		p.Strikes = []plan.Strike{{At: 10 * time.Second, For: time.Minute, Kind: plan.CrowdDisk, Target: plan.On(3)}}
+	})
+	r.world.Run(3 * time.Second)
+	r.monitor.protocol.FaultInjected()
+	r.network.Add("slow answers", network.Only{From: []actors.NodeID{3}, Rule: network.Delay{Floor: 3 * time.Second}})
+	r.world.Run(20 * time.Second)
+	if member, _ := r.newestMap().Member(3); !member.LeftBehind {
+		t.Errorf("the node is not left behind: %+v", member)
+	}
+}
+
 func TestOnlyTheCauseOfPoorLinksWithdraws(t *testing.T) {
 	if testing.Short() {
 		t.Skip("simulates several minutes")

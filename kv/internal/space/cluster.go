@@ -79,6 +79,16 @@ func (p *Planner) SetPartitions(count int) { p.config.Partitions = count }
 // ReportMember takes the capacity of another node.
 func (p *Planner) ReportMember(id actors.NodeID, c Capacity) { p.cluster.set(id, c) }
 
+// MemberState returns the state in the last [Capacity] of a node.
+func (p *Planner) MemberState(id actors.NodeID) wire.DiskState {
+	for _, m := range p.cluster.short {
+		if m.id == id {
+			return m.State
+		}
+	}
+	return wire.DiskOK
+}
+
 func (c *cluster) set(id actors.NodeID, capacity Capacity) {
 	i := slices.IndexFunc(c.short, func(m member) bool { return m.id == id })
 	switch plenty := capacity == (Capacity{}); {
