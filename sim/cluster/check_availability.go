@@ -89,6 +89,8 @@ type wait struct {
 	since    time.Duration // when it began to wait, or was last served
 	// earlier is how long it has waited for calls that failed since it was last served.
 	earlier time.Duration
+	// writer is the router of the write for which a caller waits. It is zero for a read, and for a thread.
+	writer actors.Ref
 }
 
 func (a *availability) newWait(format string, args ...any) *wait {
@@ -249,7 +251,7 @@ func (r *run) reportOverdue() bool {
 	period, now := r.service.period, r.world.Now()
 	for _, w := range r.service.waits {
 		switch {
-		case !w.guaranteed() || now-w.since <= period.steady:
+		case !w.guaranteed() || now-w.since <= period.steady, r.excuses(exempt.SaturatedLeader, r.monitor.overload.isOvertaken(w.writer)):
 			continue
 		case w.since < period.from+serviceLimit-period.steady:
 			r.failService("a client was not served within %v of a lasting fault\n%s has waited since %v", serviceLimit, w.name, w.since)

@@ -48,6 +48,7 @@ var everydayWays = []way{
 // A minority is the servers that have been faulty for containLimit.
 type minority struct {
 	servers []actors.NodeID
+	filled  []actors.NodeID // the servers whose volumes another process has filled
 	faults  []string
 }
 
@@ -56,16 +57,19 @@ type minority struct {
 func (r *run) lastingMinority(at time.Duration) (m minority) {
 	since, now := at-containLimit, r.world.Now()
 	var disturbed []actors.NodeID
-	note := func(server int, how string, from time.Duration, lasts bool) {
+	note := func(server int, how string, from time.Duration, lasts, fills bool) {
 		disturbed = append(disturbed, actors.NodeID(server))
 		if from <= since && lasts {
 			m.servers = append(m.servers, actors.NodeID(server))
 			m.faults = append(m.faults, fmt.Sprintf("node %d: %s since %v", server, how, from))
+			if fills {
+				m.filled = append(m.filled, actors.NodeID(server))
+			}
 		}
 	}
 	for _, a := range r.plan.Absent {
 		if a.From > 0 && (a.To == 0 || a.To > since) {
-			note(a.Node, a.How(), a.From, a.To == 0)
+			note(a.Node, a.How(), a.From, a.To == 0, a.Kind == plan.FullDisk)
 		}
 	}
 	for _, s := range r.struck {
@@ -74,7 +78,7 @@ func (r *run) lastingMinority(at time.Duration) (m minority) {
 		case !slices.Contains(localFaults, s.Kind):
 			return minority{}
 		default:
-			note(s.Struck, string(s.Kind), s.At, end > now)
+			note(s.Struck, string(s.Kind), s.At, end > now, s.Kind == plan.CrowdDisk)
 		}
 	}
 	if slices.ContainsFunc(disturbed, func(n actors.NodeID) bool { return !slices.Contains(m.servers, n) }) {
@@ -141,11 +145,13 @@ func (r *run) wouldFailWithout(m minority, partitions []int, c *router.Call, beg
 			return !slices.Contains(healthy, n) || r.disksHit.wiped[n] || isDamaged
 		})
 		lacksMemory := c.Err == nil && outcomeOf(c.Results) == store.OutOfMemory
+		isNeededElsewhere := func(n actors.NodeID) bool { return slices.Contains(m.filled, n) && r.fillsWithOthers(n) }
 		switch {
 		case r.excuses(exempt.AbsenceNeedsMajority, 2*len(working) <= len(r.groupMap().Owners[p])),
 			r.excuses(exempt.MemoryAtLimit, lacksMemory && slices.ContainsFunc(healthy, wasFull)),
 			r.excuses(exempt.FullVolume, slices.ContainsFunc(healthy, r.mayBeFull)),
 			r.excuses(exempt.LowVolume, refusedForSpace(c) && slices.ContainsFunc(healthy, r.mayBeLow)),
+			r.excuses(exempt.LowPartition, refusedForSpace(c) && slices.ContainsFunc(r.holdersOf(p), isNeededElsewhere)),
 			r.excuses(exempt.FullDiskWithoutController, refusedForSpace(c) && !r.elastic() && len(healthy) < len(r.holdersOf(p))):
 			return true
 		}
@@ -166,6 +172,17 @@ func (r *run) lackedMemory(n actors.NodeID, since time.Duration) bool {
 // for other files.
 func (r *run) mayBeLow(n actors.NodeID) bool {
 	return r.plan.Volume() > 0 && r.neededBytes(n) > r.volumeOf(n)*65/100
+}
+
+// fillsWithOthers reports whether a server holds a partition whose other replicas may all be low.
+func (r *run) fillsWithOthers(n actors.NodeID) bool {
+	isAmple := func(other actors.NodeID) bool { return other != n && !r.mayBeLow(other) }
+	for p := range r.partitions() {
+		if holders := r.holdersOf(p); slices.Contains(holders, n) && !slices.ContainsFunc(holders, isAmple) {
+			return true
+		}
+	}
+	return false
 }
 
 func refusedForSpace(c *router.Call) bool {

@@ -263,6 +263,8 @@ func (f *filling) put(among []way, bytes int, keys ...[]byte) (stored [][]byte) 
 				stored = append(stored, key)
 			case c.Err == nil:
 				f.run.failf(check.DiskLimited, "%s on a nearly full disk returned %v", w.name, c.Results)
+			case !f.run.excuses(exempt.TimeoutWhileFilling, errors.Is(c.Err, router.ErrUnknown) || errors.Is(c.Err, router.ErrUnavailable)):
+				f.run.failf(check.DiskLimited, "%s on a nearly full disk failed: %v", w.name, c.Err)
 			}
 		}
 		f.run.world.Send(f.run.clients[i%len(f.run.clients)], router.Submit{Calls: []*router.Call{call}})

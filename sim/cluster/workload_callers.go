@@ -118,6 +118,7 @@ func (c *caller) deliver(op store.Op, ended func(isRefused bool)) {
 		return
 	}
 	c.run.service.calls++
+	c.wait.writer = c.partner()
 	done := func(call *router.Call) {
 		c.run.service.calls--
 		lacksRoom := refusedForSpace(call) || (call.Err == nil && outcomeOf(call.Results) == store.OutOfMemory)
@@ -153,6 +154,10 @@ func (c *caller) isService(call *router.Call) bool {
 func (c *caller) use(session *router.Session, ops []store.Op, next func()) {
 	c.later(func() {
 		c.wait.begin()
+		c.wait.writer = c.router
+		if ops[0].Kind == store.Get {
+			c.wait.writer = actors.Ref{}
+		}
 		c.insist(session, ops, func() {
 			c.wait.served()
 			next()

@@ -234,6 +234,13 @@ var (
 			"last 10 s, and calls may time out.",
 		Manual: "guarantees.md#availability",
 	})
+	SaturatedLeader = simulator(Row{
+		Name: "saturated-leader", Checks: "availability",
+		Reason: "A distant leader that accepts less than 1,000 uncommitted bytes commits fewer writes than the clients send, and " +
+			"refused writes keep no place in a queue. A write may wait for as long as that leader refuses its router at least every " +
+			"3 s, and applies other entries in between.",
+		Manual: "limits.md#backpressure",
+	})
 	SmallVolumes = simulator(Row{
 		Name: "small-volumes", Checks: "availability",
 		Reason: "If volumes are small, each pause may last 10 s, and calls may time out, because writes wait while snapshots free " +
@@ -298,6 +305,12 @@ var (
 		Name: "low-volume", Checks: "minority-contained",
 		Reason: "A full disk is left behind only if the other replicas have ample space. A write may therefore be refused while a " +
 			"healthy replica needs more than 65% of its volume for its snapshots alone.",
+		Manual: "operations.md#full-disk",
+	})
+	LowPartition = simulator(Row{
+		Name: "low-partition", Checks: "minority-contained",
+		Reason: "A node is left behind in all its partitions or in none. All partitions of a node whose volume another program has " +
+			"filled may therefore refuse data while, in one of them, every other replica needs more than 65% of its volume.",
 		Manual: "operations.md#full-disk",
 	})
 	InterruptedRound = simulator(Row{
@@ -499,6 +512,12 @@ var (
 		Name: "duplicated-refusal", Checks: "disk-is-limited",
 		Reason: "On a network that duplicates packets, an unknown outcome counts as a refusal for a full disk, because another copy of " +
 			"the request may have been accepted.",
+	})
+	TimeoutWhileFilling = simulator(Row{
+		Name: "timeout-while-filling", Checks: "disk-is-limited",
+		Reason: "A write of the drill that fills the disks may time out, because writes wait while snapshots free space. It counts " +
+			"neither as stored nor as refused. The drill still requires a refusal, and a successful write after space has returned.",
+		Manual: "limits.md#disk-space",
 	})
 	StarvedReplica = simulator(Row{
 		Name: "starved-replica", Checks: "disk-is-limited",
