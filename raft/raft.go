@@ -104,8 +104,8 @@ type Config struct {
 	// retries its first pre-votes early.
 	Preferred bool
 	// BatchBytes limits the entry data in one message. InflightMessages and InflightBytes limit the unacknowledged
-	// messages to one follower. UncommittedBytes limits the leader's entries that are not yet both committed and
-	// locally durable.
+	// messages to one follower. UncommittedBytes limits the leader's entries that it has not delivered in
+	// Output.Committed yet.
 	BatchBytes       int
 	InflightMessages int
 	InflightBytes    int

@@ -308,7 +308,8 @@ const (
 	// LeadersWork: a leader does not report overload while nothing is in progress.
 	//
 	// A leader does not refuse commands as overloaded for five election timeouts while no replica acknowledges anything new.
-	// One snapshot on a node whose replica waits for disk space counts as progress too.
+	// One snapshot on a node whose replica waits for disk space counts as progress too. So does each slice of a long entry that
+	// the leader itself applies.
 	LeadersWork = "leaders-take-work"
 	// LeadersCommit: a new leader promptly commits an entry in its term.
 	//

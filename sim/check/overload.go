@@ -87,6 +87,14 @@ func (p *Protocol) PieceDelivered(id Group, n Node, snapshot raft.Index, piece i
 	}
 }
 
+// SliceApplied is called when n has run a slice of a long entry. The committed entries behind it still count towards a leader's
+// limit for its log, so the slice is progress for that replica alone.
+func (p *Protocol) SliceApplied(id Group, n Node) {
+	if r := p.find(id, n); r != nil {
+		r.refusals.since = p.now()
+	}
+}
+
 // CommandHeldBack records that the leader n has refused a command for a full disk, a lock or a missing feature level.
 func (p *Protocol) CommandHeldBack(id Group, n Node) {
 	f, now := &p.replica(id, n).refusals, p.now()

@@ -597,6 +597,22 @@ var protocolCases = []struct {
 	{check.LeadersWork, true, func(d *protocolTest) { // the transfer makes no progress
 		d.refuseCommands(7*time.Second, func() { d.PieceDelivered(1, 1, 9, 3) })
 	}},
+	{check.LeadersWork, false, func(d *protocolTest) { // the leader applies a long entry
+		d.refuseCommands(20*time.Second, func() { d.SliceApplied(1, 1) })
+	}},
+	{check.LeadersWork, true, func(d *protocolTest) { // it keeps refusing after the last slice
+		d.refuseCommands(3*time.Second, func() { d.SliceApplied(1, 1) })
+		d.refuseCommands(7*time.Second, func() {})
+	}},
+	{check.LeadersWork, true, func(d *protocolTest) { // only a follower and another group apply long entries
+		d.disks.AddGroup(2, []check.Node{1})
+		d.CommandRefused(2, 1)
+		d.say(raft.Message{Kind: raft.AcceptHeartbeat, From: 2, To: 1, Term: 5})
+		d.refuseCommands(7*time.Second, func() {
+			d.SliceApplied(1, 2)
+			d.SliceApplied(2, 1)
+		})
+	}},
 	{check.LeadersWork, false, func(d *protocolTest) { // a slow snapshot is freeing disk space
 		piece := 0
 		d.refuseCommands(20*time.Second, func() {

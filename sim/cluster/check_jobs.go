@@ -18,7 +18,7 @@ import (
 type observedJob struct {
 	peer.Job
 	store  observedStore
-	ended  func(result []byte) // called when the job ends; may be nil
+	ended  func(result []byte) // called when an entry's job ends; nil for a read
 	slices int
 	// heavyIn is the incarnation of its node, once the job has continued as a heavy job.
 	heavyIn uint64
@@ -65,6 +65,9 @@ func (j *observedJob) Run(effort time.Duration) bool {
 	s := j.store
 	j.checkHeavyJob()
 	if !j.Job.Run(effort / time.Duration(s.effort)) {
+		if j.ended != nil {
+			s.monitor.protocol.SliceApplied(s.group, s.node)
+		}
 		if j.slices++; s.slice > 0 && (!s.monitor.healed || j.slices <= healedSlices) {
 			s.monitor.world.AddWork(actors.NodeID(s.node), s.slice)
 			s.monitor.protocol.NodeWorks(s.node, s.slice)
