@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
@@ -190,14 +189,27 @@ func (h *heartbeats) measureTrouble(now time.Duration) uint64 {
 	return uint64(trouble)
 }
 
-// compareTrouble returns the standing that follows from this node's links alone. Of two equal ends, the higher ID is the suspect.
+// isLikelierCause reports whether this node is the suspect for its poor link to a member. Of two equal ends, that is the end
+// that has already withdrawn, because the links of a recovering node become calm one by one. Otherwise it is the higher ID.
+func (h *heartbeats) isLikelierCause(m *member) bool {
+	own, other := h.withdrawal, m.report
+	switch {
+	case own.trouble != other.trouble:
+		return own.trouble > other.trouble
+	case (own.standing == withdrawn) != (other.standing == withdrawn):
+		return own.standing == withdrawn
+	}
+	return h.owner.Node > m.id
+}
+
+// compareTrouble returns the standing that follows from this node's links alone.
 func (h *heartbeats) compareTrouble(now time.Duration) standing {
 	result := sound
 	for i := range h.members {
 		m := &h.members[i]
 		isPoor := h.hasPoorLink(m, now)
 		switch {
-		case isPoor && cmp.Or(cmp.Compare(h.withdrawal.trouble, m.report.trouble), cmp.Compare(h.owner.Node, m.id)) > 0:
+		case isPoor && h.isLikelierCause(m):
 			return suspect
 		case m.report.standing >= suspect || m.hearing.Broken() || m.link.flaps.isFlapping(now):
 		case isPoor || h.missedPercent(&m.link.misses, now) > calmMisses:

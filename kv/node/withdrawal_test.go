@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/actorstest"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
@@ -25,6 +26,36 @@ func TestSlowerClockMissesNoHeartbeats(t *testing.T) {
 		counter.add(time.Minute, c.gap, interval)
 		if len(counter) != c.misses {
 			t.Errorf("a gap of %v counts as %d missing heartbeats, want %d", c.gap, len(counter), c.misses)
+		}
+	}
+}
+
+func TestLastPoorLinkStaysWithTheWithdrawnEnd(t *testing.T) {
+	// standingOf returns what a node concludes from its only poor link.
+	standingOf := func(self, other actors.NodeID, own, reported linkReport) standing {
+		h := &heartbeats{
+			owner: actors.Ref{Node: self}, interval: 100 * time.Millisecond, timeout: time.Second,
+			withdrawal: withdrawal{trouble: own.trouble, standing: own.standing},
+			members:    []member{{id: other, run: 1, link: linkMeter{poor: true}, report: reported}},
+		}
+		return h.compareTrouble(time.Second)
+	}
+	in, out := linkReport{trouble: 1, standing: sound}, linkReport{trouble: 1, standing: withdrawn}
+	for _, c := range []struct {
+		name       string
+		two, three linkReport
+		want       actors.NodeID
+	}{
+		{"neither has withdrawn", in, in, 3},
+		{"the lower ID is only a suspect", linkReport{trouble: 1, standing: suspect}, in, 3},
+		{"the lower ID has withdrawn", out, in, 2},
+		{"the higher ID has withdrawn", in, out, 3},
+		{"both have withdrawn", out, out, 3},
+		{"the other end has more trouble", out, linkReport{trouble: 2, standing: sound}, 3},
+	} {
+		two, three := standingOf(2, 3, c.two, c.three) == suspect, standingOf(3, 2, c.three, c.two) == suspect
+		if two != (c.want == 2) || three != (c.want == 3) {
+			t.Errorf("%s: node 2 is a suspect: %v, node 3: %v, want only node %v", c.name, two, three, c.want)
 		}
 	}
 }
