@@ -378,7 +378,8 @@ var (
 	ShortCuts = frontEnd(Row{
 		Name: "short-cuts", Checks: "applications-served flapping-nodes-left",
 		Reason: "Cuts below 1.5 seconds act like packet loss. While they recur, they excuse timeouts and pauses of up to ten " +
-			"seconds, and their node may keep its clients.",
+			"seconds, and their node may keep its clients. Within 30 seconds of the first cut, it may withdraw and close each " +
+			"connection once.",
 		Manual: "guarantees.md#availability",
 	})
 	DistantWithoutLanes = frontEnd(Row{

@@ -166,7 +166,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	for _, f := range t.failures {
 		switch {
 		case f.From <= due || f.To >= stable.To || h.excusesOutage(f.From):
-		case !handedOver && h.Excuses(exempt.SlowMaster, h.isSlowMastersHandover(t, f)):
+		case !handedOver && (h.Excuses(exempt.SlowMaster, h.isSlowMastersHandover(t, f)) || h.Excuses(exempt.ShortCuts, h.isLateWithdrawal(t, f))):
 			handedOver = true
 		case !h.excusesFailure(t, f):
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
@@ -212,11 +212,20 @@ func (h *serviceHistory) excusesFailure(t *serviceTrack, f serviceFailure) bool 
 // excusesDelay reports whether some fault delays the requests of a given time for longer than it would in production.
 func (h *serviceHistory) excusesDelay(at time.Duration) bool {
 	faults := h.recentFaults(at)
-	// Cuts that depose no leader are packet loss, and the simulated network does not retransmit the messages of nodes.
-	losesPackets := func(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
 	isThrottled := func(f driver.Fault) bool { return f.Distant && h.slowAtDistance }
-	return h.Excuses(exempt.ShortCuts, slices.ContainsFunc(faults, losesPackets)) ||
+	return h.Excuses(exempt.ShortCuts, slices.ContainsFunc(faults, hasShortCuts)) ||
 		h.Excuses(exempt.DistantWithoutLanes, slices.ContainsFunc(faults, isThrottled))
+}
+
+// hasShortCuts reports whether a fault consists of cuts that depose no leader. They are packet loss, and the simulated network
+// does not retransmit the messages of nodes.
+func hasShortCuts(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < noticedCutTime }
+
+// isLateWithdrawal reports whether a failure is the close of a connection by a node with short cuts, within the time that the
+// guarantee allows for lossy links.
+func (h *serviceHistory) isLateWithdrawal(t *serviceTrack, f serviceFailure) bool {
+	mayWithdraw := func(one driver.Fault) bool { return hasShortCuts(one) && f.To <= one.From+containTime }
+	return !f.isReply && f.Length() < t.timeout && slices.ContainsFunc(h.faults.Of(f.node, f.Period), mayWithdraw)
 }
 
 // isSlowMastersHandover reports whether a failure is the close of a connection by a slow node that has just been the master.

@@ -286,6 +286,31 @@ func TestShortCutsExcuseOnlyTimeouts(t *testing.T) {
 	}
 }
 
+func TestNodeWithShortCutsMayCloseAConnectionOnce(t *testing.T) {
+	closed := func(node string, at float64) serviceFailure {
+		return serviceFailure{Period: between(at, at+0.1), node: node}
+	}
+	for _, test := range []struct {
+		name     string
+		cut      time.Duration
+		failures []serviceFailure
+		want     string
+	}{
+		{"once", time.Second, []serviceFailure{closed("a", 26)}, ""},
+		{"twice", time.Second, []serviceFailure{closed("a", 26), closed("a", 30)}, ApplicationsServed},
+		{"too late", time.Second, []serviceFailure{closed("a", 41)}, ApplicationsServed},
+		{"another node", time.Second, []serviceFailure{closed("b", 26)}, ApplicationsServed},
+		{"an error reply", time.Second, []serviceFailure{{Period: between(26, 26.1), node: "a", isReply: true}}, ApplicationsServed},
+		{"long cuts", 2 * time.Second, []serviceFailure{closed("a", 26)}, ApplicationsServed},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			flapping := faultOn("a", driver.Impaired, 10, 50)
+			flapping.FlapTime = test.cut
+			drivertest.ExpectOnly(t, test.want, historyWith(flapping).checkServed(trackWith(driver.Period{}, test.failures...), flapping.Period))
+		})
+	}
+}
+
 func TestDistanceExcusesAPauseOnlyIfTheSimulationSlowsWrites(t *testing.T) {
 	distant := faultOn("a", driver.Impaired, 10, 50)
 	distant.Distant = true
