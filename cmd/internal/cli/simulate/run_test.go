@@ -270,7 +270,7 @@ func TestSummaryAsJSON(t *testing.T) {
 
 func TestExemptionsAreCounted(t *testing.T) {
 	_, out, _ := understudy(t, "sim", "run", "combined", "--seeds", "1", "--repeat", "0", "--exemptions")
-	for _, line := range []string{`combined-scenario +1 `, `interrupted-round +0 `} {
+	for _, line := range []string{`drill-needs-exact-times +1 `, `interrupted-round +0 `} {
 		if !regexp.MustCompile(`(?m)^` + line).MatchString(out) {
 			t.Errorf("no line matches %q:\n%s", line, out)
 		}
