@@ -40,6 +40,43 @@ func (s Spread) Allows(owners []ring.NodeID, from, to ring.NodeID) bool {
 	return after <= s.count(owners, from) && (isMinority || s.needed[s.zoneOf[to]])
 }
 
+// Joins reports whether a node can join some owners without giving its zone more replicas than one, or than it has in the goal.
+func (s Spread) Joins(owners, goal []ring.NodeID, id ring.NodeID) bool {
+	return s.count(owners, id) < max(s.count(goal, id), 1)
+}
+
+// Strengthens reports whether a partition with the given voters, of which only some work, tolerates more node failures with the next
+// voters, and still survives the loss of each zone that it survives now.
+func (s Spread) Strengthens(voters, next []ring.NodeID, works func(ring.NodeID) bool) bool {
+	// spare returns how many more failures a group tolerates after it has lost some nodes. It is negative without a majority.
+	spare := func(group []ring.NodeID, isLost func(ring.NodeID) bool) (left int) {
+		for _, id := range group {
+			if works(id) && !isLost(id) {
+				left++
+			}
+		}
+		return left - (len(group)/2 + 1)
+	}
+	for _, member := range next {
+		isInZone := func(id ring.NodeID) bool { return s.Same(id, member) }
+		if spare(voters, isInZone) >= 0 && spare(next, isInZone) < 0 {
+			return false
+		}
+	}
+	none := func(ring.NodeID) bool { return false }
+	return spare(next, none) > spare(voters, none)
+}
+
+// Majority returns the zone that holds a majority of the owners, if there is one.
+func (s Spread) Majority(owners []ring.NodeID) (zone string, found bool) {
+	for _, id := range owners {
+		if 2*s.count(owners, id) > len(owners) {
+			return s.zoneOf[id], true
+		}
+	}
+	return "", false
+}
+
 // count returns how many owners are in the zone of a node.
 func (s Spread) count(owners []ring.NodeID, id ring.NodeID) (count int) {
 	zone := s.zoneOf[id]
