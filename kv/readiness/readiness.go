@@ -13,7 +13,6 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
-	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -23,14 +22,16 @@ import (
 // A Tracker tracks the readiness of one node. The zero value is ready to use. To check readiness, call
 // [Tracker.Observe] with the node's status, and then [Tracker.Problems].
 type Tracker struct {
-	wasReady bool
-	targets  map[raft.GroupID]target
-	epoch    uint64 // the newest map epoch that the node or its leaders had when they were first asked
-	caughtUp map[raft.GroupID]bool
-	missing  map[raft.GroupID]bool // replicas that were missing from the last status
-	checked  ring.Map              // the map at that time
-	goal     ring.Map              // the target placement, cached per epoch
-	unready  []int                 // see [Tracker.UnreadyGroups]
+	// wasReady says that the node has caught up. It has been ready unless it still lacks the copies of a member that is down.
+	wasReady, hasCopies bool
+	lacksOnlyCopies     bool // see [Tracker.LacksOnlyCopies]
+	targets             map[raft.GroupID]target
+	epoch               uint64 // the newest map epoch that the node or its leaders had when they were first asked
+	caughtUp            map[raft.GroupID]bool
+	missing             map[raft.GroupID]bool // replicas that were missing from the last status
+	checked             ring.Map              // the map at that time
+	goal                ring.Map              // the target placement, cached per epoch
+	unready             []int                 // see [Tracker.UnreadyGroups]
 }
 
 // A target is the index that a replica must reach to count as caught up: the leader's last index when it was first
@@ -47,7 +48,9 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 	if !s.Recovered || t.targets == nil { // the node may have restarted
 		*t = Tracker{targets: map[raft.GroupID]target{}, caughtUp: map[raft.GroupID]bool{}}
 	}
-	t.wasReady = t.wasReady || (s.CaughtUp && s.Recovered)
+	if s.CaughtUp && s.Recovered {
+		t.wasReady, t.hasCopies = true, true
+	}
 	t.epoch = cmp.Or(t.epoch, s.Epoch)
 	for _, r := range replicas(s) {
 		if t.targets[r.Group].term != r.Raft.Vote.Term {
@@ -63,7 +66,7 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 			leaders = append(leaders, actors.NodeID(r.Raft.Leader))
 		}
 	}
-	if !t.wasReady {
+	if !t.hasCopies {
 		leaders = append(leaders, possibleControllers(t.checked)...)
 	}
 	slices.Sort(leaders)
@@ -73,7 +76,7 @@ func (t *Tracker) Observe(s wire.NodeStatus) (leaders []actors.NodeID) {
 // Problems returns why the node is not ready, or nothing if it is. It takes the newest known map, the
 // status that Observe was given, and the statuses of those leaders that have answered.
 func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeStatus) (problems []string) {
-	t.unready = nil
+	t.unready, t.lacksOnlyCopies = nil, false
 	switch {
 	case s.Leaving:
 		return []string{"the node is shutting down"}
@@ -97,7 +100,8 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 			problems = append(problems, text)
 		}
 	}
-	ofGroups, groups := t.groupProblems(m, s, withheldPartitions(leaders))
+	withheld := withheldPartitions(leaders)
+	ofGroups, groups := t.groupProblems(m, s, withheld)
 	if len(problems) == 0 {
 		t.unready = groups
 	}
@@ -106,8 +110,16 @@ func (t *Tracker) Problems(m ring.Map, s wire.NodeStatus, leaders []wire.NodeSta
 		problems = append(problems, "the new cluster is raising its feature level")
 	}
 	t.wasReady = t.wasReady || len(problems) == 0
+	if len(problems) == 0 && !t.hasCopies {
+		problems = t.copyProblems(m, s, withheld)
+		t.hasCopies, t.lacksOnlyCopies = len(problems) == 0, len(problems) > 0
+	}
 	return problems
 }
+
+// LacksOnlyCopies reports whether the last call of [Tracker.Problems] found only that the node has no copy yet of the data of a member
+// that is down. Such a node can serve clients.
+func (t *Tracker) LacksOnlyCopies() bool { return t.lacksOnlyCopies }
 
 // UnreadyGroups returns the groups that the last call of [Tracker.Problems] reported, unless it also reported a problem of the
 // whole node.
@@ -236,30 +248,6 @@ func unstartedDirectoryProblem(m ring.Map, s message.Status) string {
 		return "the replica is damaged; its repair needs the other members to be reachable and upgraded"
 	}
 	return ""
-}
-
-// safeVoters is the smallest group that tolerates the failure of one node.
-const safeVoters = 3
-
-// awaited reports whether the group p needs a new replica on the node self before it can tolerate a
-// failure. An owner that is merely down still counts: it is expected back, and it is not ready itself.
-func (t *Tracker) awaited(m ring.Map, p int, self ring.NodeID) bool {
-	if !m.Bootstrapped() || m.Owns(self, p) {
-		return false
-	}
-	copies := 0
-	for _, id := range m.OwnersOf(p) {
-		if owner, _ := m.Member(id); !m.Dead(owner) && !(owner.Down && owner.State == ring.Removing) {
-			copies++
-		}
-	}
-	if copies >= safeVoters {
-		return false
-	}
-	if t.goal.Epoch != m.Epoch {
-		t.goal, _ = directory.Goal(m) // on error, Goal returns the current owners
-	}
-	return t.goal.Owns(self, p) && len(t.goal.OwnersOf(p)) >= safeVoters
 }
 
 // CountsOn reports whether the group p relies on a replica on the node whose status is s. While a move is adding or

@@ -33,7 +33,7 @@ func TestNewNode(t *testing.T) {
 		{"third node, directory group", members{{ID: 2}, plain}, ids{1, 2, 9}, ids{1, 2}, "the directory group: under-replicated"},
 		{"third node with its replicas", members{{ID: 2}, plain}, ids{1, 2, 9}, ids{1, 2, 9}, ""},
 		{"fourth node", members{{ID: 2}, {ID: 3}, plain}, ids{1, 2, 3}, ids{1, 2, 3}, ""},
-		{"beside a node that is down", members{{ID: 2}, {ID: 3, Down: true}, plain}, ids{1, 2, 3}, ids{1, 2, 3}, ""},
+		{"beside a node that is down", members{{ID: 2}, {ID: 3, Down: true}, plain}, ids{1, 2, 3}, ids{1, 2, 3}, "partition 0: node 3 is down"},
 		{"beside a dead node", members{{ID: 2}, {ID: 3, Down: true, Downtime: grace}, plain}, ids{1, 2, 3}, ids{1, 2, 9}, awaited},
 		{"for a lost node", members{{ID: 2}, lost, successor}, ids{1, 2, 3}, ids{1, 2, 9}, "the node is replacing node 3"},
 		{"for a running node", members{{ID: 2}, {ID: 3, State: ring.Removing}, successor}, ids{1, 2, 9}, ids{1, 2, 3}, "the node is replacing node 3"},

@@ -42,7 +42,8 @@ type State struct {
 	// CommandWaits covers the same replicas, and the [Meters]. It is nil until the first poll.
 	CommandWaits *wire.CommandWaits
 
-	unreadyGroups []int // see [readiness.Tracker.UnreadyGroups]
+	unreadyGroups   []int // see [readiness.Tracker.UnreadyGroups]
+	lacksOnlyCopies bool  // see [readiness.Tracker.LacksOnlyCopies]
 }
 
 // OldLockAge is the age from which a lock needs attention.
@@ -119,7 +120,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
 		} else {
-			next.unreadyGroups = r.tracker.UnreadyGroups()
+			next.unreadyGroups, next.lacksOnlyCopies = r.tracker.UnreadyGroups(), r.tracker.LacksOnlyCopies()
 		}
 		for _, s := range status.Replicas {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)

@@ -113,7 +113,7 @@ func (c Config) handler() http.Handler {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeReadiness(w, r, m.State()) })
 	mux.HandleFunc("GET /servez", func(w http.ResponseWriter, r *http.Request) {
 		s := *m.State()
-		if s.isOnlyLeftBehind() || m.sharesFailure(r.Context(), &s) {
+		if s.lacksOnlyCopies || s.isOnlyLeftBehind() || m.sharesFailure(r.Context(), &s) {
 			s.Problems = nil
 		}
 		if c.OutOfService != nil && c.OutOfService() {
