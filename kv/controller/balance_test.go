@@ -10,6 +10,8 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
@@ -248,11 +250,11 @@ func TestCancelingDoesNotUndoAManualMove(t *testing.T) {
 
 func TestCacheEvictsForBacklog(t *testing.T) {
 	w := newBalancedModel(t, "aaaaaa", 0)
-	w.addBacklogs(1, 420)
+	w.addBacklogs(1, 440)
 	report, evicts := w.alter, false
 	w.alter = func(s *wire.NodeStatus) {
 		report(s)
-		evictsForIt := func(id ring.NodeID) bool { return evicts && w.controller.reservations[id].Bytes == 420 }
+		evictsForIt := func(id ring.NodeID) bool { return evicts && w.controller.reservations[id].Bytes == 440 }
 		for i := range s.Replicas {
 			summary, p := &s.Replicas[i].Summary, wire.Partition(s.Replicas[i].Group)
 			summary.Evicted, summary.Eviction = 1, string((&eviction.Setting{Policy: eviction.AllKeysLRU}).AppendTo(nil))
@@ -291,18 +293,31 @@ func TestReplicasMoveBeforeTheKeysOfARuleAreSpread(t *testing.T) {
 	w.extra[0], w.limits[small] = 640, 200
 	w.settle()
 	m := w.m
-	m.Balance = balance.Anticipate(m, m, slices.Repeat([]uint64{40}, 16), func(id ring.NodeID) wire.NodeStatus { return w.answers[id] })
+	s := survey.Of(m, w.answers)
+	m.Balance = balance.Anticipate(s, ledger.New(s), m, slices.Repeat([]uint64{40}, 16))
 	if goal, _ := directory.Goal(m); len(goal.PartitionsOf(small)) != 3 || !slices.Equal(goal.Owners[0], m.Owners[0]) {
 		t.Errorf("the small node gets %v, and the rule's partition is on %v", goal.PartitionsOf(small), goal.Owners[0])
 	}
 }
 
-// Node 5 arrives in zone c. If node 1 left for it instead of node 2, zone b would have no replica until the next step.
-func TestOwnerInTheMostCrowdedZoneLeavesFirst(t *testing.T) {
-	r := round{Controller: newModelOf(t, 1, "b", "a", "a", "c", "c").controller}
-	owners := []ring.NodeID{1, 2, 3, 4, 5}
-	order := slices.SortedFunc(slices.Values([]ring.NodeID{1, 2, 4}), func(a, b ring.NodeID) int { return r.byCrowding(owners, "c", a, b) })
-	if want := []ring.NodeID{4, 2, 1}; !slices.Equal(order, want) {
-		t.Errorf("the owners leave in the order %v, want %v", order, want)
+// Each backlog takes its nodes to about 90%. Release 75285d0 copied 63, 40, 52 and 50 replicas, and returned none.
+func TestRotatingBacklogsMoveFewReplicas(t *testing.T) {
+	for first, most := range []int{63, 40, 52, 50} {
+		w := newBalancedModel(t, "aaaaaa", 47)
+		byRing := w.m.Owners
+		for i := range 5 {
+			p := first + []int{3, 8, 12}[i%3]
+			for step := range uint64(15) {
+				w.extra[p] = 470 * (step + 1) / 15
+				w.run(2 * time.Second)
+			}
+			w.run(15 * time.Second)
+			w.extra[p] = 0
+			w.run(30 * time.Second)
+		}
+		w.run(10 * time.Minute)
+		if w.copies == 0 || w.copies > most || !slices.EqualFunc(w.m.Owners, byRing, ring.SameNodes) {
+			t.Errorf("%d copies, want at most %d; the exceptions are %v", w.copies, most, w.m.Balance.Exceptions)
+		}
 	}
 }

@@ -281,7 +281,7 @@ func TestSuccessorKeepsCapacityForTheReplicasOfItsPredecessor(t *testing.T) {
 	}
 	w.setBalance(ring.BalanceOff, exceptions...)
 	w.settle()
-	w.wantWait("waiting until node 5 has received the replicas of node 4")
+	w.wantWait("waiting for room on node 5")
 	for _, p := range inherited {
 		w.groups[p].Leader = w.groups[p].Configuration.Voters[0]
 	}

@@ -1,6 +1,6 @@
 // Package controller is the actor that reconciles a cluster with its map. It runs on the directory group's leader, and
-// works in rounds. In each round it asks all members for their status, compares the answers with the map, proposes
-// steps to the directory group and sends requests to group leaders.
+// works in rounds. In each round it asks all members for their status, records which of them are down, and has the planner decide
+// where replicas go. It then proposes steps to the directory group, and sends requests to group leaders.
 //
 // All state that must outlive a controller is in the map or in the groups' logs. Two concurrent controllers do no harm:
 //
@@ -17,7 +17,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/planner"
 	"github.com/understudy-kv/understudy/kv/internal/placement/related"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -90,7 +90,6 @@ type Controller struct {
 	goal      ring.Map
 	noGoal    error
 	goalSince time.Duration
-	deaths    deaths
 
 	nodes       map[ring.NodeID]*node // one for each member
 	copying     map[int]time.Duration // by group: how long its new replica has been catching up
@@ -98,8 +97,10 @@ type Controller struct {
 	comparisons map[int]comparison    // by partition
 	waits       Waits
 	rules       ruleHistory
-	balancing   balancing
+	planner     *planner.Planner
 	outgrew     time.Duration // how long the cluster has had too many nodes for its partition count
+	// examinedEpoch is the epoch of the map whose exceptions were last examined.
+	examinedEpoch uint64
 	// handoverSince is when this controller first saw the map's outgoing master.
 	handoverSince time.Duration
 	// reportedWithheld is what the node was last sent.
@@ -126,8 +127,8 @@ func New(c Config, m ring.Map) *Controller {
 	}
 	return &Controller{
 		config: c, m: m, transfers: map[int]transfer{}, comparisons: map[int]comparison{}, stopTimer: func() {},
-		balancing: balancing{history: balance.History{Interval: c.Interval}},
-		rules:     ruleHistory{bars: map[string]bar{}},
+		planner: planner.New(planner.Config{Interval: c.Interval, Patience: c.Stable / 2, BusyCalls: c.BusyCalls}),
+		rules:   ruleHistory{bars: map[string]bar{}},
 	}
 }
 
@@ -209,7 +210,6 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		c.handoverSince = ctx.Now()
 	}
 	c.m, c.nodes, c.copying, c.goal, c.noGoal = m, nodes, copying, goal, err
-	c.deaths = deathsIn(m)
 }
 
 // ask starts a round by requesting every member's status, unless a round is in progress.
@@ -254,7 +254,8 @@ type round struct {
 	// observing does not count.
 	elapsed time.Duration
 	held    map[ring.NodeID]int
-	ledger  ledger
+	state   planner.State
+	plan    planner.Plan
 
 	transferBudget int // how many more leadership transfers this round may request
 	comparing      int // how many moves wait for a comparison
@@ -275,10 +276,12 @@ func (c *Controller) decide(ctx actors.Context) {
 	r.elapsed = min(r.now-c.decidedAt, freshIntervals*c.config.Interval)
 	if c.m.Bootstrapped() {
 		r.observeNodes()
+		r.state = r.survey()
 		r.checkDisks()
 		r.observeSpace()
 		r.updateMembers()
-		r.balance()
+		r.plan = r.planner.Plan(r.state)
+		r.changeGoal()
 		r.moveReplicas()
 		r.placeLeaders()
 		r.raiseLevel()

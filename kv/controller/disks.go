@@ -104,7 +104,7 @@ func (r *round) checkDisk(n *node, standard diskStandard) (p int, slow bool) {
 // probeDisks makes all replicas of a partition sync an entry that has no effect, so that an idle cluster has
 // measurements too.
 func (r *round) probeDisks(p int) {
-	if leader := r.group(p).leader; leader != 0 {
+	if leader := r.state.Group(p).Leader; leader != 0 {
 		r.send(leader, p, message.Request{Body: store.RaiseCommand(store.FirstLevel)})
 	}
 }

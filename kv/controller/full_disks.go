@@ -118,10 +118,10 @@ func (r *round) hasRecovered(n *node) bool {
 		needed = recoveryPeriods * r.config.Stable
 	}
 	isBehind := func(p int) bool {
-		g := r.group(p)
+		g := r.state.Group(p)
 		replica, _ := n.status.Replica(p)
 		canFollow := replica.Raft.Leader != 0 && replica.Stopped == "" && !replica.Raft.Damaged
-		return canFollow && g.leader != 0 && !slices.Contains(g.healthy, n.ID)
+		return canFollow && g.Leader != 0 && !slices.Contains(g.Healthy, n.ID)
 	}
 	return n.space.freeFor >= needed && !slices.ContainsFunc(r.m.PartitionsOf(n.ID), isBehind)
 }

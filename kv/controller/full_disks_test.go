@@ -109,7 +109,7 @@ func TestNodeStaysLeftBehindUntilItHasCaughtUp(t *testing.T) {
 	w.runWithDisks(grace/2, diskStates{2: wire.DiskFull})
 	w.alter = func(s *wire.NodeStatus) {
 		if s.ID != 2 {
-			s.Replicas[0].Raft.Commit = 2 * maxLag
+			s.Replicas[0].Raft.Commit = 2048
 		}
 	}
 	w.run(grace / 2)

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,8 +20,10 @@ type filledModel struct {
 	size, evictable uint64
 	onDisk          bool // the capacity is disk space instead of memory
 	down            []ring.NodeID
-	answers         map[ring.NodeID]wire.NodeStatus
-	peak            uint64 // the most that any node has used of its capacity
+	// crowded has the capacities that differ: see crowdOtherZones.
+	crowded map[ring.NodeID]uint64
+	answers map[ring.NodeID]wire.NodeStatus
+	peak    uint64 // the most that any node has used of its capacity
 }
 
 const capacity = 1000
@@ -39,17 +42,37 @@ func (w *filledModel) report(s *wire.NodeStatus) {
 			s.Replicas[i].Summary.MemoryBytes, s.Replicas[i].Summary.EvictableBytes = w.size, w.evictable
 		}
 	}
-	used := s.DataBytes()
+	used, limit := s.DataBytes(), cmp.Or(w.crowded[ring.NodeID(s.ID)], capacity)
 	if w.onDisk {
 		used += min(used, w.size)
-		s.Disk = wire.DiskStatus{Capacity: 2 * capacity, Data: s.DataBytes(), Room: capacity - min(capacity, used)}
+		s.Disk = wire.DiskStatus{Capacity: 2 * capacity, Data: s.DataBytes(), Room: limit - min(limit, used)}
 	} else {
-		s.MaxMemory = capacity
+		s.MaxMemory = limit
 	}
 	if slices.Contains(w.down, ring.NodeID(s.ID)) {
 		*s = wire.NodeStatus{ID: s.ID, Request: s.Request, Epoch: s.Epoch, Level: s.Level}
 	}
 	w.peak, w.answers[ring.NodeID(s.ID)] = max(w.peak, used), *s
+}
+
+// crowdOtherZones leaves the nodes outside zone c without room for a lost replica, but not so full that they would stop writes first.
+func (w *filledModel) crowdOtherZones() {
+	w.crowded = map[ring.NodeID]uint64{}
+	for _, member := range w.m.Members {
+		replicas := uint64(len(w.m.PartitionsOf(member.ID)))
+		if w.onDisk {
+			replicas++
+		}
+		if member.Zone != "c" {
+			w.crowded[member.ID] = replicas * w.size * 100 / 84
+		}
+	}
+}
+
+// loseNode6 leaves only node 5 to take the replicas of node 6.
+func (w *filledModel) loseNode6() {
+	w.crowdOtherZones()
+	w.setDown(6)
 }
 
 func (w *filledModel) settle() { w.run(20 * time.Second) }
@@ -96,8 +119,9 @@ func TestHealingLeavesHeadroom(t *testing.T) {
 		peak        uint64
 		missing     int
 	}{
-		{"ample capacity", "aabbcc", 50, func(w *filledModel) { w.setDown(6) }, 800, 0},
-		{"a node", "aabbcc", 60, func(w *filledModel) { w.setDown(6) }, 840, 2},
+		{"ample capacity", "aabbcc", 50, func(w *filledModel) { w.loseNode6() }, 800, 0},
+		{"other zones have room", "aabbcc", 60, func(w *filledModel) { w.setDown(6) }, 840, 0},
+		{"a node", "aabbcc", 60, func(w *filledModel) { w.loseNode6() }, 840, 2},
 		{"a node, while a partition has not replayed its log", "aabbcc", 60, func(w *filledModel) {
 			w.alter = func(s *wire.NodeStatus) {
 				w.report(s)
@@ -108,12 +132,12 @@ func TestHealingLeavesHeadroom(t *testing.T) {
 					}
 				}
 			}
-			w.setDown(6)
+			w.loseNode6()
 		}, 840, 2},
-		{"a zone", "aabbcc", 75, func(w *filledModel) { w.setDown(5, 6) }, 825, 5},
+		{"a zone", "aabbcc", 75, func(w *filledModel) { w.setDown(5, 6) }, 825, 4},
 		{"disks", "aabbcc", 60, func(w *filledModel) {
 			w.onDisk = true
-			w.setDown(6)
+			w.loseNode6()
 			w.wantWait("waiting for disk space on node 5")
 		}, 840, 3},
 		{"a cache", "aabbcc", 60, func(w *filledModel) {
@@ -122,7 +146,7 @@ func TestHealingLeavesHeadroom(t *testing.T) {
 		}, 960, 0},
 		{"a small cache beside other data", "aabbcc", 60, func(w *filledModel) {
 			w.evictable = 1
-			w.setDown(6)
+			w.loseNode6()
 		}, 840, 2},
 		{"the other zones are as full", "abcc", 60, func(w *filledModel) { w.setDown(4) }, 960, 0},
 		{"five replicas", "aaaaaa", 56, func(w *filledModel) {
@@ -130,43 +154,43 @@ func TestHealingLeavesHeadroom(t *testing.T) {
 			w.setDown(6)
 		}, 840, 5},
 		{"forced", "aabbcc", 60, func(w *filledModel) {
-			w.setDown(6)
+			w.loseNode6()
 			w.wantWait("run 'understudy node heal 6'")
 			w.order(directory.Heal, 6)
 		}, 960, 0},
-		{"forced, but too large", "aabbcc", 75, func(w *filledModel) {
-			w.setDown(6)
+		{"forced, and too large for its zone", "aabbcc", 75, func(w *filledModel) {
+			w.loseNode6()
 			w.order(directory.Heal, 6)
-		}, 975, 3},
+		}, 975, 0},
 		{"forced for another node", "aabbcc", 60, func(w *filledModel) {
-			w.setDown(6)
+			w.loseNode6()
 			w.order(directory.Heal, 6)
 			w.setDown(6, 4)
-		}, 960, 2},
+		}, 960, 7},
 		{"forced for an earlier failure", "aabbcc", 60, func(w *filledModel) {
-			w.setDown(6)
+			w.loseNode6()
 			w.order(directory.Heal, 6)
 			w.setDown()
 			w.peak = 0
-			w.setDown(6)
+			w.loseNode6()
 		}, 840, 2},
 		{"no longer forced", "aabbcc", 60, func(w *filledModel) {
-			w.setDown(6)
+			w.loseNode6()
 			w.m, _ = directory.Apply(w.m, directory.Command{Kind: directory.Heal, Nodes: []ring.NodeID{6}})
 			w.order(directory.Keep, 6)
 		}, 840, 2},
 		{"removed", "aabbcc", 60, func(w *filledModel) {
-			w.setDown(6)
+			w.loseNode6()
 			w.order(directory.Remove, 6)
 		}, 960, 0},
 		{"a node is added", "aabbcc", 75, func(w *filledModel) {
-			w.setDown(6)
+			w.loseNode6()
 			w.join("c")
 			w.settle()
 		}, 825, 0},
 		{"a new controller counts the running moves", "aabbcc", 75, func(w *filledModel) {
 			w.full = 5
-			w.setDown(6)
+			w.loseNode6()
 			w.controller.stopTimer()
 			w.controller = New(Default(), w.m)
 			w.deliver(actors.Started{})
@@ -175,7 +199,7 @@ func TestHealingLeavesHeadroom(t *testing.T) {
 		}, 825, 5},
 		{"the data grows during the moves", "aabbcc", 75, func(w *filledModel) {
 			w.full = 5
-			w.setDown(6)
+			w.loseNode6()
 			w.size = 84
 			w.settle()
 			w.finishCopies()
@@ -240,10 +264,9 @@ func TestMissingReplicasLeaveHeadroomBesideOneDeadNode(t *testing.T) {
 	}
 }
 
-// Healing does what was predicted, and the dead node's return reverses it.
 // A group of four drops its dead owner. When that node returns, an exception gives its place to a node without capacity.
 func TestMissingReplicaLeavesHeadroomAfterTheDeadNodeReturns(t *testing.T) {
-	w := newFilledModel(t, "aaaaa", 60)
+	w := newFilledModel(t, "aaaaa", 61)
 	w.configure(ring.Settings{Replicas: 4, Grace: 18 * time.Second})
 	w.setDown(5)
 	w.settle()
@@ -262,11 +285,12 @@ func TestMissingReplicaLeavesHeadroomAfterTheDeadNodeReturns(t *testing.T) {
 	}
 	w.command(directory.Command{Kind: directory.Reconcile, Steps: directory.Steps{Epoch: w.m.Epoch, Balance: &next}})
 	w.run(10 * time.Second)
-	if w.peak > HealingShare*capacity {
-		t.Errorf("a node has used %d of %d bytes", w.peak, capacity)
+	if w.m.Owns(other, p) || len(w.m.Owners[p]) < w.m.Replicas {
+		t.Errorf("the partition is on %v, and a node has used %d of %d bytes", w.m.Owners[p], w.peak, capacity)
 	}
 }
 
+// Healing does what was predicted, and the dead node's return reverses it.
 func TestPredictWithheld(t *testing.T) {
 	for zones, size := range map[string]uint64{"aaaaa": 80, "aaabbcc": 100, "aaaabbbb": 130, "aaaaaaaaa": 100} {
 		w := newFilledModel(t, zones, size)
@@ -295,20 +319,17 @@ func TestLostReplicaComesBeforeRebalancing(t *testing.T) {
 	w.groups[12].Leader = 2 // so that the lost replica cannot move at first
 	w.settle()
 	w.setDown(2)
-	if w.missing() > 0 {
-		t.Errorf("withheld: %+v", w.controller.reportedWithheld)
+	if w.missing() > 0 || !w.m.Owns(3, 12) {
+		t.Errorf("partition 12 is on %v; withheld: %+v", w.m.Owners[12], w.controller.reportedWithheld)
 	}
 }
 
 func TestNeededLimitIsExact(t *testing.T) {
 	w := newFilledModel(t, "aabbcc", 75)
-	w.setDown(6)
+	w.loseNode6()
 	limit := w.controller.reportedWithheld[0].NeededLimit - 1
-	w.alter = func(s *wire.NodeStatus) {
-		w.report(s)
-		s.MaxMemory = limit
-	}
 	for _, want := range []int{1, 0} {
+		w.crowded[5] = limit
 		w.settle()
 		if w.missing() != want {
 			t.Errorf("%d replicas are missing with a limit of %d, want %d", w.missing(), limit, want)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/placement/reach"
-	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
@@ -36,16 +36,16 @@ type transfer struct {
 func (r *round) placeLeaders() {
 	r.transferBudget = 1 + (len(r.m.Owners)-1)/transferShare
 	for p := range r.m.Owners {
-		r.placeLeader(r.group(p))
+		r.placeLeader(r.state.Group(p))
 	}
 	if !r.placeMaster() && len(r.transfers) == 0 {
-		r.placeLeader(r.group(ring.Directory))
+		r.placeLeader(r.state.Group(ring.Directory))
 	} else if _, asked := r.transfers[ring.Directory]; asked {
-		r.awaitTransfer(r.group(ring.Directory))
+		r.awaitTransfer(r.state.Group(ring.Directory))
 	}
 }
 
-func (r *round) placeLeader(g group) {
+func (r *round) placeLeader(g survey.Group) {
 	if r.awaitTransfer(g) {
 		return
 	}
@@ -57,75 +57,66 @@ func (r *round) placeLeader(g group) {
 	i := slices.IndexFunc(wanted, func(id ring.NodeID) bool { return r.canLead(g, r.nodes[id]) })
 	if i >= 0 && r.transferBudget > 0 {
 		r.transferBudget--
-		r.transfers[g.p] = transfer{wanted[i], r.now}
-		r.send(g.leader, g.p, message.TransferRequest{To: raft.ID(wanted[i])})
+		r.transfers[g.Partition] = transfer{wanted[i], r.now}
+		r.send(g.Leader, g.Partition, message.TransferRequest{To: raft.ID(wanted[i])})
 		r.hurry()
 	}
 }
 
 // awaitTransfer reports whether a transfer of a group may still succeed. It forgets a transfer that has ended.
-func (r *round) awaitTransfer(g group) bool {
-	t, asked := r.transfers[g.p]
+func (r *round) awaitTransfer(g survey.Group) bool {
+	t, asked := r.transfers[g.Partition]
 	n := r.nodes[t.to]
 	switch {
 	case !asked:
-	case n == nil || n.Down || !r.m.Owns(n.ID, g.p):
-	case g.leader == n.ID:
+	case n == nil || n.Down || !r.m.Owns(n.ID, g.Partition):
+	case g.Leader == n.ID:
 		n.failedTransfers = 0
 	case r.now-t.askedAt <= freshIntervals*r.config.Interval:
 		r.watch()
 		return true
 	default:
 		pause := failedTransferPause * r.config.Stable
-		if directory.FollowsMaster(r.m, g.p) { // every second affects clients, so the first retries come sooner
+		if directory.FollowsMaster(r.m, g.Partition) { // every second affects clients, so the first retries come sooner
 			pause = min(pause, r.config.Stable/2<<min(n.failedTransfers, failedTransferPause))
 		}
 		n.failedTransfers, n.noLeadersUntil = n.failedTransfers+1, max(n.noLeadersUntil, r.now+pause)
-		r.ctx.Log().Warn("a node did not take over leadership; pausing transfers to it", "member", n.ID, "group", ring.GroupName(g.p), "for", pause)
+		r.ctx.Log().Warn("a node did not take over leadership; pausing transfers to it", "member", n.ID, "group", ring.GroupName(g.Partition), "for", pause)
 	}
-	delete(r.transfers, g.p)
+	delete(r.transfers, g.Partition)
 	return false
 }
 
 // betterLeaders returns the nodes that should lead a group instead of its current leader, best first.
-func (r *round) betterLeaders(g group) []ring.NodeID {
-	assigned, candidates := directory.AssignedLeader(r.m, g.p), directory.Candidates(r.m, g.p)
-	move, moves := r.m.Move(g.p)
-	remote := r.remoteReplicas(g)
+func (r *round) betterLeaders(g survey.Group) []ring.NodeID {
+	assigned, candidates := directory.AssignedLeader(r.m, g.Partition), directory.Candidates(r.m, g.Partition)
+	move, moves := r.m.Move(g.Partition)
+	remote := r.state.Remote(g.Partition, g.Leader)
 	var wanted []ring.NodeID
 	switch {
-	case g.differs && g.leader != 0 && !r.nodes[g.leader].space.isExhausted():
+	case g.Differs && g.Leader != 0 && !r.nodes[g.Leader].space.isExhausted():
 		// An operator may have given the lead to the right replica, so that the others are copied from it.
-	case g.leader != 0 && r.nodes[g.leader].LeadsLast() && !slices.Contains(candidates, g.leader):
+	case g.Leader != 0 && r.nodes[g.Leader].LeadsLast() && !slices.Contains(candidates, g.Leader):
 		wanted = slices.Clone(candidates)
-		distant := r.distantFrom(g.leader, candidates)
+		distant := r.distantFrom(g.Leader, candidates)
 		slices.SortStableFunc(wanted, func(a, b ring.NodeID) int {
 			return cmp.Or(prefer(a == assigned, b == assigned), prefer(r.nodes[a].Standalone != "", r.nodes[b].Standalone != ""),
 				prefer(!slices.Contains(distant, a), !slices.Contains(distant, b)))
 		})
-	case g.p != ring.Directory && g.leader != 0 && r.nodes[g.leader].space.isExhausted():
+	case g.Partition != ring.Directory && g.Leader != 0 && r.nodes[g.Leader].space.isExhausted():
 		// Even if it is not left behind, it would soon refuse pops, and the entries that release locks.
 		wanted = filter(candidates, func(id ring.NodeID) bool { return !r.nodes[id].space.isFull() })
-	case g.p == ring.Directory:
+	case g.Partition == ring.Directory:
 		wanted = filter(candidates, r.followsUnheardLeader)
-	case slices.Contains(remote, g.leader):
+	case slices.Contains(remote, g.Leader):
 		wanted = filter(candidates, func(id ring.NodeID) bool { return !slices.Contains(remote, id) })
-	case assigned == 0 || assigned == g.leader || slices.Contains(remote, assigned):
-	case directory.FollowsMaster(r.m, g.p):
+	case assigned == 0 || assigned == g.Leader || slices.Contains(remote, assigned):
+	case directory.FollowsMaster(r.m, g.Partition):
 		wanted = []ring.NodeID{assigned}
-	case !moves && slices.Equal(g.owners, r.target(g.p)): // otherwise the first owner is about to change
+	case !moves && !r.plan.Changes(g.Partition): // otherwise the first owner is about to change
 		wanted = []ring.NodeID{assigned}
 	}
 	return filter(wanted, func(id ring.NodeID) bool { return !r.nodes[id].Down && (!moves || slices.Contains(move.To, id)) })
-}
-
-// remoteReplicas returns the replicas that are too far from the others to lead one of several partitions. Work across
-// partitions holds its locks while it waits for such a leader, which delays the clients of all partitions.
-func (r *round) remoteReplicas(g group) []ring.NodeID {
-	if r.m.Span() == 1 {
-		return nil
-	}
-	return reach.Remote(g.owners, g.leader, func(id ring.NodeID) []wire.Hearing { return r.nodes[id].status.Hearings })
 }
 
 // distantFrom returns the candidates that are clearly farther from the present holder of a role than the nearest candidate.
@@ -151,17 +142,22 @@ func (r *round) followsUnheardLeader(id ring.NodeID) bool {
 
 // canLead reports whether n is stable and healthy, and can reach the group's other holders as well as the current
 // leader can.
-func (r *round) canLead(g group, n *node) bool {
-	if reach.HearingOf(n.status.Hearings, g.leader).Flapping { // its outages may fall between two rounds
+func (r *round) canLead(g survey.Group, n *node) bool {
+	isFlapping := reach.HearingOf(n.status.Hearings, g.Leader).Flapping // its outages may fall between two rounds
+	if isFlapping || !r.state.Fitness(n.ID).CanServe() {
 		return false
 	}
 	cutOff := func(id ring.NodeID) bool {
 		reaches, _ := n.reaches(id)
-		leaderReaches, _ := r.nodes[g.leader].reaches(id) // even if the controller cannot reach it
-		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.healthy, id))
+		leaderReaches, _ := r.nodes[g.Leader].reaches(id) // even if the controller cannot reach it
+		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.Healthy, id))
 	}
-	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil &&
-		slices.Contains(g.healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.p), cutOff)
+	return r.isSteady(n) && slices.Contains(g.Healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.Partition), cutOff)
+}
+
+// isSteady reports whether n has served for long enough to lead, and has not failed to take over recently.
+func (r *round) isSteady(n *node) bool {
+	return n.uptime >= r.config.Stable && r.now >= n.noLeadersUntil
 }
 
 // placeMaster replaces a Sentinel master that should not lead (see [directory.MasterCandidates]), and reports whether a
@@ -177,22 +173,22 @@ func (r *round) placeMaster() bool {
 		return false
 	}
 	r.watch()
-	g := r.group(0)
-	if g.leader == 0 || (directory.FollowsMaster(r.m, 0) && r.nodes[g.leader].LeadsLast()) {
+	g := r.state.Group(0)
+	if g.Leader == 0 || (directory.FollowsMaster(r.m, 0) && r.nodes[g.Leader].LeadsLast()) {
 		return false
 	}
 	fit := filter(candidates, func(id ring.NodeID) bool {
 		n := r.nodes[id]
-		reaches, _ := n.reaches(g.leader)
-		keepsUp := slices.Contains(g.healthy, id) || !r.m.Owns(id, 0)
-		return n.available() && keepsUp && (id == g.leader || (reaches && n.uptime >= r.config.Stable))
+		reaches, _ := n.reaches(g.Leader)
+		keepsUp := slices.Contains(g.Healthy, id) || !r.m.Owns(id, 0)
+		return r.state.Fitness(id).CanServe() && keepsUp && (id == g.Leader || (reaches && n.uptime >= r.config.Stable))
 	})
 	distant := r.distantFrom(r.m.SentinelMaster, fit)
 	fit = filter(fit, func(id ring.NodeID) bool { return !slices.Contains(distant, id) })
 	if len(fit) == 0 {
 		return false
 	}
-	next := fit[max(slices.Index(fit, g.leader), 0)]
+	next := fit[max(slices.Index(fit, g.Leader), 0)]
 	r.ctx.Log().Info("moving the Sentinel master off a node that should not lead", "from", r.m.SentinelMaster, "to", next)
 	r.propose(directory.PlannedSwitch(r.m, next))
 	return true

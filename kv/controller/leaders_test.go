@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -248,6 +249,28 @@ func TestControllerEndsOverdueHandover(t *testing.T) {
 		w.run(3 * time.Second)
 		if w.m.OutgoingMaster != 0 || w.m.SentinelMaster != want {
 			t.Errorf("node %d acts for node %d, want node %d", w.m.ActingMaster(), w.m.SentinelMaster, want)
+		}
+	}
+}
+
+func TestWithdrawnNodeDoesNotBecomeMaster(t *testing.T) {
+	for _, withdrawn := range []actors.NodeID{1, 2} {
+		w := newModelOf(t, 16, "", "", "", "", "")
+		w.m.Members = slices.Clone(w.m.Members)
+		for i := range w.m.Members {
+			w.m.Members[i].Standalone = fmt.Sprint("n", i)
+		}
+		w.command(directory.Command{Kind: directory.Lead, Nodes: []ring.NodeID{3}})
+		w.alter = func(s *wire.NodeStatus) {
+			for i := range s.Hearings {
+				s.Hearings[i].Flapping = s.ID == withdrawn
+			}
+		}
+		w.run(time.Minute)
+		w.command(directory.Command{Kind: directory.Avoid, Nodes: []ring.NodeID{3}})
+		w.run(time.Minute)
+		if master := w.m.SentinelMaster; master == 3 || master == ring.NodeID(withdrawn) {
+			t.Errorf("node %d has withdrawn, and node %d is the master", withdrawn, master)
 		}
 	}
 }

@@ -39,17 +39,17 @@ func (r *round) raiseLevel() {
 	}
 	added := r.addedLevel()
 	for p := range r.m.Owners {
-		g := r.group(p)
-		level := max(g.status.Summary.Level, store.FirstLevel)
+		g := r.state.Group(p)
+		level := max(g.Status.Summary.Level, store.FirstLevel)
 		switch first := level == store.FirstLevel; {
 		case level >= r.m.Level:
-		case g.leader == 0:
+		case g.Leader == 0:
 			r.watch()
 		case level < added && p >= r.m.InitialPartitions() && onDisk < r.m.Level:
-			r.send(g.leader, p, message.Request{Body: store.RaisePartition(added, p, r.m.InitialPartitions())})
+			r.send(g.Leader, p, message.Request{Body: store.RaisePartition(added, p, r.m.InitialPartitions())})
 			r.hurry()
 		case onDisk == r.m.Level || (first && onDiskIfNew == r.m.Level):
-			r.send(g.leader, p, message.Request{Body: store.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
+			r.send(g.Leader, p, message.Request{Body: store.RaisePartition(r.m.Level, p, r.m.InitialPartitions())})
 			r.watch()
 			if p >= r.m.InitialPartitions() {
 				r.hurry()
@@ -66,7 +66,7 @@ func (r *round) raiseLevel() {
 // before the feature level is raised.
 func (r *round) isNew() bool {
 	const firstWrites = 64 << 10
-	hasData := func(member ring.Member) bool { return r.statusOf(member.ID).DataBytes() > firstWrites }
+	hasData := func(member ring.Member) bool { return r.state.Status(member.ID).DataBytes() > firstWrites }
 	return r.m.AutoRules || !slices.ContainsFunc(r.m.Members, hasData)
 }
 
@@ -76,7 +76,7 @@ func (r *round) isNew() bool {
 func (r *round) addedLevel() uint64 {
 	level := uint64(store.LayoutLevel)
 	for p := range r.m.Owners {
-		level = max(level, r.group(p).status.Summary.Level)
+		level = max(level, r.state.Group(p).Status.Summary.Level)
 	}
 	return level
 }

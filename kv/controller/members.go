@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -43,10 +43,10 @@ type node struct {
 
 func (n *node) answers() bool { return n.status.ID != 0 }
 
-func (n *node) serves() bool { return n.status.Recovered && !n.status.Stuck }
+func (n *node) serves() bool { return survey.Serves(n.status) }
 
 // available reports whether n is serving and is not shutting down.
-func (n *node) available() bool { return n.serves() && !n.status.Leaving }
+func (n *node) available() bool { return survey.Available(n.status) }
 
 // reaches reports whether n exchanges heartbeats with another node in both directions, and whether it
 // knows of that node at all.
@@ -220,18 +220,4 @@ func (r *round) withDowntime(n *node) ring.Member {
 func (n *node) leads() bool {
 	leads := func(s message.Status) bool { return s.Raft.Role == raft.Leader }
 	return leads(n.status.Directory) || slices.ContainsFunc(n.status.Replicas, leads)
-}
-
-// safeVoters is the smallest group that tolerates the failure of one node.
-const safeVoters = 3
-
-// dropsFirst reports whether dead voters should be removed from a group in a separate step, before their replacements
-// are added. That lets a large group tolerate another failure sooner. A group of three gains nothing, and with two
-// voters it could not survive a failure even after the dead node has returned. However, in releases below feature level
-// 4 a damaged replica waits for every member, so dead voters must be removed first while any node runs such a release.
-func (r *round) dropsFirst(voters, dead []ring.NodeID) bool {
-	older := func(m ring.Member) bool {
-		return r.nodes[m.ID].answers() && r.nodes[m.ID].status.Level < store.LargeLevel
-	}
-	return len(dead) > 0 && (len(voters)-len(dead) >= safeVoters || slices.ContainsFunc(r.m.Members, older))
 }

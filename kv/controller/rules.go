@@ -71,7 +71,7 @@ func (r *round) followRules() {
 	if r.m.Layout.Rules.Len() > 0 {
 		r.pause = min(r.pause, ruleIntervals*r.config.Interval)
 	}
-	s := rules.NewInputs(r.m, r.goal, r.statusOf)
+	s := rules.NewInputs(r.state.Survey, r.state.Ledger, r.goal)
 	s.Settled = r.now >= max(r.rules.resizingAt, r.startedAt)+settleTime
 	s.BusyCalls = cmp.Or(r.config.BusyCalls, balance.DefaultBusyCalls)
 	if !s.Supported {
@@ -102,7 +102,7 @@ func (r *round) followRules() {
 	case !r.m.Resizing() && placed != r.m.Layout.Rules, s.LacksCapacity && !r.m.Reversing() && placed != r.m.Resize.Rules:
 		*step = directory.ResizeStep{Kind: directory.PlaceRules, Rules: placed}
 		if r.m.Balance.Mode == ring.BalanceOn && !r.m.Resizing() {
-			r.steps.Balance = new(balance.Anticipate(r.m, r.goal, s.Project(placed), r.statusOf))
+			r.steps.Balance = new(balance.Anticipate(r.state.Survey, r.state.Ledger, r.goal, s.Project(placed)))
 		}
 	}
 }

@@ -569,20 +569,12 @@
   package: kv/server/resp
   checks: [TestReceiveQueueIsNotFixedWhileItsReaderWaits]
 - id: HM01
-  bug: a move that can never begin keeps a lost replica off an empty node
-  package: kv/internal/placement/balance
-  checks: [TestLostReplicaTakesTheDestinationOfAHopelessMove]
-- id: HM02
-  bug: balancing cancels the only copy that can replace a lost replica
-  package: kv/internal/placement/balance
-  checks: [TestReliefKeepsTheDestinationThatHealingNeeds]
-- id: HM03
-  bug: the prediction of healing lets an optional move fill a node
-  package: kv/controller
-  checks: [TestPredictionKnowsTheLimitOfOptionalMoves]
+  bug: a lost copy waits for its own destination beside an empty node
+  package: kv/internal/placement/planner
+  checks: [TestLostCopyTakesTheDestinationOfAHopelessMove]
 - id: HM04
   bug: a move in two steps first drops the only replica of a zone
-  package: kv/controller
+  package: kv/internal/placement/planner
   checks: [TestOwnerInTheMostCrowdedZoneLeavesFirst]
 - id: HM05
   bug: a leader keeps its role while its slow compaction holds up all writes
@@ -610,7 +602,7 @@
   checks: [TestDirectoryGroupKeepsItsLiveReplicasWhenTwoDisksFill]
 - id: HM10
   bug: a partition whose only reachable replica is damaged counts as empty
-  package: kv/internal/placement/balance
+  package: kv/internal/placement/ledger
   checks: [TestPartitionWithoutAWorkingOwnerHasTheAverageWeight]
 - id: HM11
   bug: moves count on eviction although the policy covers too few keys
@@ -3096,7 +3088,7 @@
   package: kv/controller
   checks: [TestSecondDeathLeavesHeadroom]
 - id: DZ08
-  bug: status ignores the balancing that follows other moves
+  bug: status ignores balancing in its predictions
   package: sim/cluster
   checks: [TestPredictionIncludesBalancingAfterOtherMoves]
 
@@ -3685,6 +3677,30 @@
   bug: balancing undoes an operator's moves
   scenarios: [balanced-memory]
   checks: [balance-rests]
+- id: BA09
+  bug: replicas never return to the ring
+  scenarios: [balanced-memory]
+  checks: [balance-relieves]
+- id: BA10
+  bug: a full node is not relieved beside a stopped node
+  package: kv/internal/placement/planner
+  checks: [TestFullNodeIsRelievedBesideAStoppedNode]
+- id: BA11
+  bug: a lost copy waits for room in its own zone
+  package: kv/internal/placement/planner
+  checks: [TestLostCopyGoesToAnotherZoneUntilItsOwnHasRoom]
+- id: BA12
+  bug: a move without room waits for ever
+  package: kv/internal/placement/planner
+  checks: [TestCacheSettlesWithASmallNode]
+- id: BA13
+  bug: a node that has withdrawn becomes the master
+  package: kv/controller
+  checks: [TestWithdrawnNodeDoesNotBecomeMaster]
+- id: BA14
+  bug: an empty node is ready beside a member that is down
+  package: kv/readiness
+  checks: [TestEmptyNodeWaitsBesideANodeThatIsDown]
 - id: MC01
   bug: healing ignores its level
   scenarios: [healing-zones]

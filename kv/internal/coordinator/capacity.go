@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -18,8 +19,6 @@ import (
 const (
 	// statusInterval is how old the statuses may get while moves add little.
 	statusInterval = 250 * time.Millisecond
-	// Moves may take a node above its memory limit by 1/overshootPart of the limit.
-	overshootPart = 10
 	// A node needs a long value twice while it moves between two of its partitions. The copy may take 1/copyPart of the limit.
 	copyPart = 4
 	// A round moves at most 1/limitPart of any node's memory limit, or 1/unusedPart of the unused memory if that is more.
@@ -125,7 +124,7 @@ func gainsOf(m ring.Map, partitions []int) gains {
 func (s *capacities) check(m ring.Map, g gains) error {
 	for _, member := range m.Members {
 		n, gain := s.nodes[member.ID], g[member.ID]
-		if n != nil && n.limit > 0 && gain > 0 && n.used+gain > n.limit+n.limit/overshootPart {
+		if n != nil && n.limit > 0 && gain > 0 && n.used+gain > int(ledger.Refill.Of(uint64(n.limit))) {
 			return capacityError(fmt.Sprintf("node %d has reached its memory limit", member.ID))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/actors/socket"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -47,12 +48,12 @@ func (s *Server) handOver(m ring.Map) {
 	}
 }
 
-// canTakeOver reports whether a node answers and is not stopping.
+// canTakeOver reports whether a node serves and is not stopping.
 func (s *Server) canTakeOver(ctx context.Context, id ring.NodeID) bool {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	status, err := s.config.Directory.Status(ctx, actors.NodeID(id))
-	return err == nil && status.Recovered && !status.Leaving
+	return err == nil && survey.Available(status)
 }
 
 // holdSentinels begins a planned switch. It keeps the Sentinels from naming this node, and waits for the clients that they have

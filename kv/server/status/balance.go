@@ -6,7 +6,7 @@ import (
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
-	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/kv/internal/placement/planner"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -42,12 +42,6 @@ func newBalanceChange(c balance.Change) BalanceChange {
 	return BalanceChange{Partition: c.Partition, From: c.From, To: c.To, Manual: c.Manual, Bytes: c.Bytes, Reason: c.Reason}
 }
 
-func (v View) answerOf(id ring.NodeID) wire.NodeStatus { return v.Answers[id] }
-
-func (v View) clusterToBalance() balance.Cluster {
-	return balance.NewCluster(v.Map, v.Goal, v.answerOf)
-}
-
 // PlanBalance runs the planner on the nodes' reports.
 func (v View) PlanBalance() Balance {
 	b := Balance{
@@ -59,7 +53,8 @@ func (v View) PlanBalance() Balance {
 			b.Exceptions = append(b.Exceptions, newBalanceChange(balance.Change{Exception: e}))
 		}
 	}
-	c := v.clusterToBalance()
+	s := v.state()
+	c := s.Cluster(planner.New(planner.Config{}).Plan(s))
 	for node, percent := range c.Percentages() {
 		if n := c.Nodes[node]; n.Capacity > 0 {
 			b.PercentFull[n.ID] = percent
@@ -93,16 +88,14 @@ func (v View) balanceObstacle() string {
 
 // CheckChange describes an operator's move of a replica or a leader, or returns why it cannot be made now.
 func (v View) CheckChange(e ring.Exception) (BalanceChange, error) {
-	c := v.clusterToBalance()
-	if err := c.Check(e); err != nil {
+	s := v.state()
+	if err := s.CheckChange(e); err != nil {
 		return BalanceChange{}, err
 	}
 	change, p := balance.Change{Exception: e}, e.Partition
 	switch {
 	case !e.Leads() && !slices.Contains(v.Holders(p), e.To):
-		change.Bytes = c.Partitions[p].Bytes
-	case e.Leads() && v.IsRemote(e.To, p):
-		return BalanceChange{}, fmt.Errorf("node %d is too far from the other replicas of partition %d to lead it: see 'understudy status --links'", e.To, p)
+		change.Bytes = s.Ledger.Partitions[p].Memory
 	case e.Leads() && v.Owns(e.To, p) && !v.Works(e.To, p):
 		return BalanceChange{}, fmt.Errorf("the replica of partition %d on node %d is behind, damaged or without a leader: see 'understudy status'", p, e.To)
 	}
@@ -117,28 +110,27 @@ func (v View) CheckBalance(b ring.Balance) (changes []BalanceChange, _ error) {
 	if next.NoGoal != nil {
 		return nil, next.NoGoal
 	}
-	c := v.clusterToBalance()
-	for p, partition := range c.Partitions {
+	s := v.state()
+	for p, before := range v.Goal.Owners[:v.Span()] {
 		owners := next.Goal.Owners[p]
-		leaving := ring.Without(partition.Owners, owners)
-		for i, id := range ring.Without(owners, partition.Owners) {
+		leaving := ring.Without(before, owners)
+		for i, id := range ring.Without(owners, before) {
 			change := BalanceChange{Partition: p, From: leaving[i], To: id}
-			if !slices.Contains(partition.Holders, id) {
-				change.Bytes = partition.Bytes
+			if !slices.Contains(v.Holders(p), id) {
+				change.Bytes = s.Ledger.Partitions[p].Memory
 			}
 			changes = append(changes, change)
 		}
-		if owners[0] != partition.Owners[0] {
+		if owners[0] != before[0] {
 			changes = append(changes, BalanceChange{Partition: p, To: owners[0]})
 		}
 	}
-	return changes, c.CheckOwners(next.Goal.Owners)
+	return changes, s.CheckBalance(b)
 }
 
 // Balanced returns the view with the exceptions that automatic balancing would add for replicas, if it is on.
 func (v View) Balanced() View {
-	if v.NoGoal == nil {
-		v.Map, v.Goal = balance.Predict(v.Map, v.Goal, v.answerOf)
-	}
+	rest := v.Predict().After
+	v.Balance, v.Goal = rest.Balance, rest.Goal
 	return v
 }

@@ -16,7 +16,7 @@ const maxOutlierNotes = 3
 func (v View) outlierNotes(c balance.Cluster, b Balance) (notes []string) {
 	for _, p := range b.TooLarge[:min(len(b.TooLarge), maxOutlierNotes)] {
 		notes = append(notes, fmt.Sprintf("partition %d is too large to be balanced, because its %s alone take most of a node's capacity: "+
-			"delete keys, use larger nodes, or %s", p, setup.FormatMemory(int64(c.Partitions[p].Bytes)), v.splitAdvice(p)))
+			"delete keys, use larger nodes, or %s", p, setup.FormatMemory(int64(c.Partitions[p].Memory)), v.splitAdvice(p)))
 	}
 	for _, p := range b.TooBusy[:min(len(b.TooBusy), maxOutlierNotes)] {
 		notes = append(notes, fmt.Sprintf("partition %d is too busy to be balanced, because its %d calls per second are far more than a node's "+

@@ -67,13 +67,13 @@ func TestBalanceNotes(t *testing.T) {
 		notes  []string // a part of each note
 		reason string   // a part of the reasons for an empty plan, or empty if there is a plan
 	}{
-		{"even", ring.BalanceOff, func(*View) {}, nil, "no node is more than 75% full"},
+		{"even", ring.BalanceOff, func(*View) {}, nil, "no node is more than 85% full"},
 		{"upgraded", 0, func(*View) {}, []string{"run 'understudy balance on', or decline"}, "no node serves"},
 		{"being upgraded", 0, func(v *View) { v.Level = directory.BalanceLevel - 1 }, nil, "needs feature level"},
-		{"filling while off", ring.BalanceOff, limitNode1(36), []string{"off, but moving replicas"}, ""},
-		{"filling while on", ring.BalanceOn, limitNode1(36), nil, ""},
+		{"filling while off", ring.BalanceOff, limitNode1(32), []string{"off, but moving replicas"}, ""},
+		{"filling while on", ring.BalanceOn, limitNode1(32), nil, ""},
 		{"full while on", ring.BalanceOn, limitNode1(28), []string{"balancing will move replicas"}, ""},
-		{"large", ring.BalanceOn, only5(80<<20, 0), []string{"partition 5 is too large"}, "80% full, but no move"},
+		{"large", ring.BalanceOn, only5(88<<20, 0), []string{"partition 5 is too large"}, "88% full, but no move"},
 		{"busy", ring.BalanceOn, only5(0, 900), []string{"partition 5 is too busy"}, "900 calls per second, but no"},
 		{"busy rule", ring.BalanceOn, ruled, []string{"keep together (see 'understudy rules')"}, "900 calls"},
 		{"outage", ring.BalanceOn, func(v *View) { clear(v.Answers) }, nil, "no node answers"},
@@ -104,10 +104,9 @@ func TestPredictionsFollowBalancing(t *testing.T) {
 		v := sixNodes.ledView(t, mode)
 		limitNode1(35)(&v)
 		next, _ := directory.Apply(v.Map, directory.Command{Kind: directory.Remove, Nodes: []ring.NodeID{6}})
-		after := v.Forecast(next).After.Memory[1]
-		healing := v.Survival().Nodes[5].Healing
-		if isOn := mode == ring.BalanceOn; (after.Data < after.Limit) != isOn || (healing == healsCompletely) != isOn {
-			t.Errorf("mode %d: a removal leaves %+v on node 1, and healing is %q", mode, after, healing)
+		rest, healing := v.WithMap(next).Predict(), v.Survival().Nodes[5].Healing
+		if isOn := mode == ring.BalanceOn; (rest.After.Held()[6] == 0) != isOn || (len(rest.Shortages) == 0) != isOn || healing != healsCompletely {
+			t.Errorf("mode %d: a removal leaves %v and %v, and healing is %q", mode, rest.After.Owners, rest.Shortages, healing)
 		}
 	}
 }

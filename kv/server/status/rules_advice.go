@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/placement/related"
 	"github.com/understudy-kv/understudy/kv/internal/placement/rules"
 	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/ring"
 )
 
 // adviceCalls is the number of calls per minute that a rule must take from a busy coordinator to be worth advising.
@@ -41,7 +40,8 @@ func coordinatorAdvice(s rules.Inputs, encodedReport string) string {
 }
 
 func (v View) ruleStatistics() rules.Inputs {
-	return rules.NewInputs(v.Map, v.Goal, func(id ring.NodeID) wire.NodeStatus { return v.Answers[id] })
+	s := v.state()
+	return rules.NewInputs(s.Survey, s.Ledger, v.Goal)
 }
 
 // A measurer is a [Nodes] that can ask for the sizes of prefixes.

@@ -33,6 +33,8 @@ type Loss struct {
 	// Healing is "complete" if the cluster would rebuild all lost replicas by itself. Otherwise it is "no majority",
 	// "no directory group", "too few nodes", "too many dead", "no room" or "unchecked".
 	Healing string `json:"healing"`
+	// CrowdsZones reports that healing would put most copies of some partitions in one zone, because the other zones lack room.
+	CrowdsZones bool `json:"crowdsZones,omitempty"`
 	// Withheld lists the replicas for which there would be no capacity.
 	Withheld []Withheld `json:"withheld,omitempty"`
 }

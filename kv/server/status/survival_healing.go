@@ -2,11 +2,8 @@ package status
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
-	"github.com/understudy-kv/understudy/kv/controller"
-	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -26,7 +23,7 @@ const (
 const (
 	predictionWork = 600_000
 	workPerMember  = 150
-	workPerReplica = 8
+	workPerReplica = 24
 	// A search for other destinations takes searchWorkPerPair for each pair of a member and a partition, up to maxSearchWork.
 	searchWorkPerPair = 200
 	maxSearchWork     = 400_000
@@ -58,20 +55,22 @@ func (v View) predictHealing(s *Survival, absent []ring.NodeID) {
 	}
 }
 
-// checkCapacityToHeal sets the Healing of losses. If copies do not fit, automatic balancing searches for other destinations. That is
-// costly to predict, so only the first of these losses are checked in a large cluster.
+// checkCapacityToHeal sets the Healing of losses. If the ring's destinations lack room, automatic balancing searches for others. That
+// is costly to predict, so only the first of these losses are checked in a large cluster.
 func (v View) checkCapacityToHeal(losses []*Loss, absent []ring.NodeID) {
 	unbalanced := v
 	unbalanced.Balance.Mode = ring.BalanceOff
 	searchWork, spent := min(searchWorkPerPair*len(v.Members)*v.Span(), maxSearchWork), 0
 	for _, loss := range losses {
-		dead := slices.Concat(absent, loss.Nodes)
-		switch healing, withheld := unbalanced.healingWithout(dead); {
-		case healing != noCapacity || v.Balance.Mode != ring.BalanceOn:
-			loss.Healing, loss.Withheld = healing, withheld
+		dead, plain := slices.Concat(absent, loss.Nodes), *loss
+		switch needsSearch := unbalanced.predictLoss(&plain, dead); {
+		case !needsSearch || v.Balance.Mode != ring.BalanceOn:
+			*loss = plain
 		case spent+searchWork <= predictionWork:
 			spent += searchWork
-			loss.Healing, loss.Withheld = v.healingWithout(dead)
+			v.predictLoss(loss, dead)
+		case plain.Healing == healsCompletely:
+			*loss = plain
 		}
 	}
 }
@@ -105,25 +104,18 @@ func (v View) uncheckedByDemand(list []Loss) (open []*Loss) {
 	return open
 }
 
-// healingWithout returns what the controller would do once some nodes are dead.
-func (v View) healingWithout(dead []ring.NodeID) (healing string, withheld []Withheld) {
-	m, answers := v.Map, maps.Clone(v.Answers)
-	m.Members = slices.Clone(m.Members)
-	for i := range m.Members {
-		member := &m.Members[i]
-		member.Down = slices.Contains(dead, member.ID) || member.LeftBehind
-		if member.Down {
-			member.Downtime = m.Settings.Grace
-			delete(answers, member.ID)
-		}
+// predictLoss sets what the controller would do once some nodes are dead. It reports whether any node would lack room.
+func (v View) predictLoss(loss *Loss, dead []ring.NodeID) (lacksRoom bool) {
+	after := v.withDead(dead)
+	rest := after.Predict()
+	loss.Withheld, loss.CrowdsZones = rest.Withheld, rest.CrowdsZones
+	switch {
+	case after.NoGoal != nil:
+		loss.Healing = tooManyDead
+	case len(rest.Withheld) > 0:
+		loss.Healing = noCapacity
+	default:
+		loss.Healing = healsCompletely
 	}
-	goal, err := directory.Goal(m)
-	if err != nil {
-		return tooManyDead, nil
-	}
-	healing = healsCompletely
-	for _, w := range controller.PredictWithheld(m, goal, answers) {
-		healing, withheld = noCapacity, append(withheld, Withheld(w))
-	}
-	return healing, withheld
+	return len(rest.Shortages) > 0
 }

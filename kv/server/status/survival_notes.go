@@ -95,6 +95,9 @@ func (v View) describeLosses(name string, losses []Loss) string {
 	case unchecked:
 		return survives + "; the capacity to heal was not checked, because the cluster is large or partly unreachable"
 	}
+	if slices.ContainsFunc(losses, func(l Loss) bool { return l.CrowdsZones }) {
+		return survives + ", and could then heal, but a lack of room could put most copies of some partitions in one zone"
+	}
 	return survives + ", and could then heal"
 }
 

@@ -38,7 +38,7 @@ func (c zonedCluster) view(t testing.TB) View {
 	v := View{Answers: map[ring.NodeID]wire.NodeStatus{}}.WithMap(m)
 	v.Map = v.Goal
 	for _, id := range MemberIDs(m) {
-		s := wire.NodeStatus{ID: actors.NodeID(id), Recovered: true, MaxMemory: 100 << 20}
+		s := wire.NodeStatus{ID: actors.NodeID(id), Recovered: true, Level: store.Level, MaxMemory: 100 << 20}
 		for _, p := range v.PartitionsOf(id) {
 			size := uint64(c.mebibytes) << 20 / uint64(c.partitions)
 			s.Replicas = append(s.Replicas, message.Status{Group: wire.Group(p), Summary: message.Summary{MemoryBytes: size}})
@@ -86,7 +86,10 @@ func TestSurvivalNotes(t *testing.T) {
 		{"three nodes", three, nil, 1, []string{"any one node, but would have too few nodes"}},
 		{"spare capacity", zonedCluster{"aabbcc", 16, 3, 84, matched}, nil, 1, []string{"any one node, and could then heal", "any one zone, and could then heal"}},
 		{"tight", zonedCluster{"aabbcc", 16, 3, 86, matched}, nil, 1, []string{
-			"nodes 1-6 would be more than 85% full: add nodes, or raise the memory limit to 102 MiB", "any one zone, and could then heal",
+			"any one node, and could then heal, but a lack of room could put most copies", "any one zone, and could then heal",
+		}},
+		{"too tight", zonedCluster{"aabbcc", 16, 3, 150, matched}, nil, 1, []string{
+			"nodes 1-6 would be more than 85% full: add nodes, or raise the memory limit to 144 MiB", "any one zone, but could not heal",
 		}},
 		{"small disk", zonedCluster{"----", 16, 3, 50, matched}, alterAnswer(4, func(s *wire.NodeStatus) { s.Disk.Room = 1 << 20 }), 1, []string{
 			"node 4 would be more than 85% full: add nodes, or add disk space", "node 4, and could then heal",
@@ -112,7 +115,7 @@ func TestSurvivalNotes(t *testing.T) {
 			alterAnswer(3, func(s *wire.NodeStatus) { s.Process.OutOfService = true })(v)
 		}, 0, []string{"with node 3 already failed"}},
 		{"a full cache", zonedCluster{"----", 16, 3, 120, matched}, makeCache, 1, []string{"any one node, and could then heal"}},
-		{"a cache with large partitions", zonedCluster{"----", 4, 3, 130, matched}, makeCache, 1, []string{"add memory or disk space"}},
+		{"a cache with large partitions", zonedCluster{"----", 4, 3, 130, matched}, makeCache, 1, []string{"any one node, and could then heal"}},
 		{"lagging", three, func(v *View) { v.lagging = map[ring.NodeID][]int{3: {0}} }, 0, needsTwo},
 		{"cut", three, alterAnswer(3, func(s *wire.NodeStatus) { s.Hearings = []wire.Hearing{{Node: 2, Silent: true}} }), 0, []string{
 			"node 1 would stop the only partition and the directory group", "any one of nodes 2-3, but",
@@ -139,7 +142,7 @@ func TestSizingRuleLeavesCapacityToHeal(t *testing.T) {
 	const percent, factor = 70, 3
 	expectHealing := func(zones string, mebibytes int, losses func(Survival) []Loss) {
 		c := zonedCluster{zones, directory.CountFor(len(zones), factor), factor, mebibytes, ring.MatchedDirectory}
-		if s := c.view(t).Survival(); slices.ContainsFunc(losses(s), func(l Loss) bool { return l.Healing != healsCompletely }) {
+		if s := c.view(t).Survival(); slices.ContainsFunc(losses(s), func(l Loss) bool { return l.Healing != healsCompletely || l.CrowdsZones }) {
 			t.Errorf("%+v: %q", c, s.Notes)
 		}
 	}
@@ -170,7 +173,7 @@ func TestForecastEqualsTheSmallerCluster(t *testing.T) {
 
 func TestLargeClusterChecksTheMostDemandingLosses(t *testing.T) {
 	s := zonedCluster{strings.Repeat("ab", 100) + "cc", 256, 3, 120, ring.MatchedDirectory}.view(t).Survival()
-	if !strings.Contains(strings.Join(s.Notes, "\n"), "nodes 201-202, but could not heal") || !strings.Contains(s.Notes[len(s.Notes)-1], "not checked") {
+	if !s.Nodes[200].CrowdsZones || !s.Nodes[201].CrowdsZones || !strings.Contains(s.Notes[len(s.Notes)-1], "not checked") {
 		t.Errorf("got the notes %q", s.Notes)
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/placement/reach"
+	"github.com/understudy-kv/understudy/kv/internal/placement/planner"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -94,6 +94,11 @@ func (v View) WithMap(m ring.Map) View {
 	return v
 }
 
+func (v View) survey() survey.Survey { return survey.Of(v.Map, v.Answers) }
+
+// state returns the planner's input.
+func (v View) state() planner.State { return planner.NewState(v.survey(), v.Goal) }
+
 // absent returns the nodes that are not known to be running, or have not started their replicas yet.
 func (v View) absent(nodes []ring.NodeID) []ring.NodeID {
 	return slices.DeleteFunc(slices.Clone(nodes), func(id ring.NodeID) bool { return v.Answers[id].Recovered || v.isUnreachable(id) })
@@ -101,12 +106,7 @@ func (v View) absent(nodes []ring.NodeID) []ring.NodeID {
 
 // Leader returns the node that leads the group p in the newest term, or zero.
 func (v View) Leader(p int) (leader ring.NodeID) {
-	var term raft.Term
-	for _, id := range v.Holders(p) {
-		if s, _ := v.Answers[id].Replica(p); s.Raft.Role == raft.Leader && s.Stopped == "" && s.Raft.Vote.Term >= term {
-			leader, term = id, s.Raft.Vote.Term
-		}
-	}
+	leader, _ = v.survey().Leader(p)
 	return leader
 }
 
@@ -124,20 +124,14 @@ func (v View) LacksMajority(p int) bool {
 // Unavailable reports whether the group p has no leader or no majority, so that it cannot serve requests.
 func (v View) Unavailable(p int) bool { return v.lacksLeader(p) || v.LacksMajority(p) }
 
-// maxLag is how many entries a healthy replica may seem to be behind its leader, because the two report at different
-// moments. It applies only to a view that is not from [Examine].
-const maxLag = 1024
-
 // Works reports whether the replica of the group p on a node is intact and close behind its leader.
 func (v View) Works(id ring.NodeID, p int) bool {
-	s, running := v.Answers[id].Replica(p)
-	leader, led := v.Answers[v.Leader(p)].Replica(p)
-	near := s.Raft.Last+1 >= leader.Raft.First && s.Raft.Delivered+maxLag >= leader.Raft.Commit
-	if v.lagging != nil {
-		near = !v.lags(id, p)
+	health := v.survey().Health(p, id)
+	if v.lagging != nil && health >= survey.Behind && v.Leader(p) != 0 { // two observations show more than one
+		health = survey.Healthy
 	}
 	member, _ := v.Member(id)
-	return running && led && near && !s.Raft.Damaged && s.Stopped == "" && !v.Answers[id].Stuck && !member.LeftBehind
+	return health > survey.Behind && !v.lags(id, p) && !member.LeftBehind
 }
 
 // GroupsWhere returns the running groups that satisfy a predicate.
@@ -319,6 +313,5 @@ func GroupNames(groups []int) string {
 
 // IsRemote reports whether a node is so far from the other replicas of one of several partitions that it should not lead it.
 func (v View) IsRemote(id ring.NodeID, p int) bool {
-	hearings := func(id ring.NodeID) []wire.Hearing { return v.Answers[id].Hearings }
-	return v.Span() > 1 && slices.Contains(reach.Remote(v.OwnersOf(p), v.Leader(p), hearings), id)
+	return slices.Contains(v.survey().Remote(p, v.Leader(p)), id)
 }

@@ -142,6 +142,9 @@ func (r adminRun) storeBalance(ctx context.Context, edit balanceEdit) (v cluster
 		}
 		if !isTemporary(err) || !pollPause(ctx, end) {
 			m.Balance = next
+			if r.dryRun {
+				r.warnOfDeaths(v.withMap(m))
+			}
 			return v.withMap(m), changes, err
 		}
 	}

@@ -107,8 +107,13 @@ func TestBalanceRelievesANodeAndRefusesToFillIt(t *testing.T) {
 		refuses("damaged", moveByHand(p, []string{fmt.Sprint(c.damaged)}))
 
 		c.damaged, c.conflicts = 0, 2
-		if err := r.runBalance(t.Context()); err != nil || len(c.m.PartitionsOf(1)) > 5 {
+		if err := r.runBalance(t.Context()); err != nil || len(c.m.PartitionsOf(1)) > 6 {
 			t.Fatalf("%v, and node 1 holds %v\n%s", err, c.m.PartitionsOf(1), &c.out)
+		}
+		second := c.m.PartitionsOf(1)[0]
+		to := ring.Without([]ring.NodeID{2, 3, 4}, c.m.Owners[second])[0]
+		if err := r.editBalance(t.Context(), moveByHand(second, []string{"1", fmt.Sprint(to)})); err != nil {
+			t.Fatal(err)
 		}
 		refuses("would fill node 1 to 93%", resetExceptions(nil))
 		moved := c.m.Balance.Exceptions[0].Partition

@@ -130,6 +130,7 @@ func (r adminRun) resize(ctx context.Context, c directory.Command) error {
 		remains = clusterView.untilResized
 	}
 	if r.dryRun {
+		r.warnOfDeaths(v.withMap(next))
 		result := newPartitionsStatus(v.withMap(next), remains(v.withMap(next)))
 		result.DryRun = true
 		return r.report(ctx, nil, result, func(out io.Writer) error {

@@ -4,25 +4,27 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Grown returns the target placement that m should have while it grows to count partitions, with the exceptions that smaller
+// Grown returns the target placement that a cluster should have while it grows to count partitions, with the exceptions that smaller
 // nodes will need. The argument ruled holds the bytes that rules will put in each partition, and the other keys are spread evenly.
 // It reports false if balancing is off, or if there is no such placement.
-func Grown(m ring.Map, count int, ruled map[int]uint64, statusOf func(ring.NodeID) wire.NodeStatus) (ring.Map, bool) {
+func Grown(s survey.Survey, l ledger.Ledger, count int, ruled map[int]uint64) (ring.Map, bool) {
+	m := s.Map
 	if m.Balance.Mode != ring.BalanceOn || count <= m.Span() {
 		return m, false
 	}
-	present := NewCluster(m, m, statusOf)
-	var even Partition
+	present := NewCluster(s, l, m)
+	var even ledger.Weight
 	for _, p := range present.Partitions {
-		even.Bytes += p.Bytes / uint64(count)
+		even.Memory += p.Memory / uint64(count)
 		even.Evictable += p.Evictable / uint64(count)
 	}
 	for p := range count {
-		even.Bytes -= min(even.Bytes, ruled[p]/uint64(count))
+		even.Memory -= min(even.Memory, ruled[p]/uint64(count))
 	}
 	m.Layout, m.Resize = ring.Layout{Count: count}, ring.Resize{}
 	m.Owners = slices.Concat(m.Owners, make([][]ring.NodeID, max(count-len(m.Owners), 0)))
@@ -33,41 +35,58 @@ func Grown(m ring.Map, count int, ruled map[int]uint64, statusOf func(ring.NodeI
 		return m, false
 	}
 	_, goal = replan(m, goal, func(m, goal ring.Map) Cluster {
-		c := Cluster{Map: m, Nodes: present.Nodes, Evicts: present.Evicts}
+		c := Cluster{Map: m, Nodes: present.Nodes, Allowance: present.Allowance}
 		for p, owners := range goal.Owners[:count] {
-			c.Partitions = append(c.Partitions, Partition{Owners: owners, Bytes: even.Bytes + ruled[p], Evictable: even.Evictable})
+			c.Partitions = append(c.Partitions, Partition{Owners: owners, Weight: l.Weigh(even.Memory+ruled[p], even.Evictable)})
 		}
 		return c
 	})
 	return goal, true
 }
 
-// Anticipate returns the balance that m needs once a change of the rules has given the partitions these sizes. The replicas can
+// Anticipate returns the balance that a cluster needs once a change of the rules has given the partitions these sizes. The replicas can
 // then move while they are still small. Partitions that are about to shrink stay where they are.
-func Anticipate(m, goal ring.Map, sizes []uint64, statusOf func(ring.NodeID) wire.NodeStatus) ring.Balance {
-	m, _ = replan(m, goal, func(m, goal ring.Map) Cluster {
-		c := NewCluster(m, goal, statusOf)
-		before := c.sums(c.unevictable)
+func Anticipate(s survey.Survey, l ledger.Ledger, goal ring.Map, sizes []uint64) ring.Balance {
+	m, _ := replan(s.Map, goal, func(m, goal ring.Map) Cluster {
+		c := NewCluster(survey.Survey{Map: m, Status: s.Status}, l, goal)
+		c.isProjected = true
+		before := c.sums(c.lasting)
 		var leaving, leavingEvictable uint64
 		for p, size := range sizes {
-			if partition := &c.Partitions[p]; size < partition.Bytes {
-				evictable := min(partition.Evictable, partition.Bytes-size)
-				leaving += partition.Bytes - size
+			if partition := &c.Partitions[p]; size < partition.Memory {
+				evictable := min(partition.Evictable, partition.Memory-size)
+				leaving += partition.Memory - size
 				leavingEvictable += evictable
-				partition.Evictable -= evictable
-				partition.Bytes, partition.Pinned = size, partition.Owners
+				partition.Weight, partition.Pinned = l.Weigh(size, partition.Evictable-evictable), partition.Owners
 			}
 		}
-		evictableShare := leavingEvictable * whole / max(leaving, 1)
+		evictableShare := leavingEvictable * uint64(whole) / max(leaving, 1)
 		for p, size := range sizes {
 			partition := &c.Partitions[p]
-			partition.Evictable += (size - partition.Bytes) * evictableShare / whole
-			partition.Bytes = size
+			partition.Weight = l.Weigh(size, partition.Evictable+(size-partition.Memory)*evictableShare/uint64(whole))
 		}
-		for node, after := range c.sums(c.unevictable) {
+		for node, after := range c.sums(c.lasting) {
 			c.Nodes[node].KeepsReplicas = c.Nodes[node].share(after-before[node]) < leastRelief
 		}
 		return c
 	})
 	return m.Balance
+}
+
+// replan returns m and its goal after a few plans for replicas.
+func replan(m, goal ring.Map, describe func(m, goal ring.Map) Cluster) (ring.Map, ring.Map) {
+	const maxPlans = 4
+	for plans := 0; plans < maxPlans && m.Balance.Mode == ring.BalanceOn; plans++ {
+		changes := PlanReplicas(describe(m, goal))
+		if len(changes) == 0 {
+			break
+		}
+		next, err := directory.Except(m, Exceptions(changes))
+		if err != nil {
+			break
+		}
+		m.Balance = next
+		goal, _ = directory.Goal(m) // Except has succeeded, so there is a goal
+	}
+	return m, goal
 }

@@ -1,11 +1,12 @@
-// Package balance plans the exceptions to the ring that relieve filling nodes and spread busy leaders. [Plan] is a pure
-// function of a [Cluster]. docs/internals/membership.md explains its decisions.
+// Package balance is the planner's search for the exceptions to the ring that relieve filling nodes and spread busy leaders, and for
+// their return. [Plan] is a pure function of a [Cluster]. docs/internals/placement.md explains its decisions.
 package balance
 
 import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/kv/internal/placement/zones"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -17,31 +18,27 @@ type Cluster struct {
 	Nodes []Node
 	// Partitions omits the spare groups.
 	Partitions []Partition
-	// Evicts reports that the cluster frees memory by evicting keys.
-	Evicts bool
+	// Allowance limits the destinations of replicas.
+	Allowance ledger.Allowance
 	// BusyCalls is the number of calls per second below which a node keeps its leaders. Zero selects the default.
 	BusyCalls uint64
+
+	isProjected bool // the partitions have yet to reach their sizes
 }
 
 // A Node is a member, and what a plan may do with it.
 type Node struct {
 	ID ring.NodeID
-	// Capacity is zero if the node has no limit, or has not answered. See [Capacity].
+	// Limits decide whether a replica fits.
+	Limits ledger.Limits
+	// Capacity lets the search compare nodes in one unit: see [ledger.Ledger.Capacity].
 	Capacity uint64
-	// LimitedByDisk reports that the disk determines the capacity.
-	LimitedByDisk bool
-	// SecondCopy is the disk space beyond the capacity that is kept for the next snapshot of the largest replica.
-	SecondCopy uint64
 	// Ready reports that the node can receive replicas.
 	Ready bool
-	// Full reports that the node has reached its memory limit.
-	Full bool
 	// KeepsReplicas forbids moving the replicas that the node has. Replicas that it has yet to receive may still go elsewhere.
 	KeepsReplicas bool
 	// KeepsLeaders forbids moving leadership to or from the node.
 	KeepsLeaders bool
-
-	restored uint64 // the part of Capacity that the node has had recently, but lacks now
 }
 
 // A Partition is one partition's placement, size and load.
@@ -50,10 +47,14 @@ type Partition struct {
 	Owners, Holders []ring.NodeID
 	// Pinned are the owners that must stay, and Barred are the nodes that must not become owners.
 	Pinned, Barred []ring.NodeID
-	// Healthy reports that the partition has a leader, and that all holders follow it.
+	// Failing are the holders that are down or left behind. Healthy reports that the partition has a leader, and that the other
+	// holders work.
+	Failing []ring.NodeID
 	Healthy bool
-	// Bytes is the memory of one replica. Eviction can free Evictable of these bytes.
-	Bytes, Evictable uint64
+	// Staying are the holders that the target placement does without, but that have to stay because no owner can take their replica.
+	Staying []ring.NodeID
+	// Weight is the size of one replica.
+	ledger.Weight
 
 	// Leader is zero if no leader has answered. Electable are the nodes to which leadership may move.
 	Leader    ring.NodeID
@@ -62,11 +63,14 @@ type Partition struct {
 	Calls, Served uint64
 }
 
-// unevictable returns the bytes that count toward a node's fill. A cache that evicts is full on purpose.
-func (p Partition) unevictable() int64 { return int64(p.Bytes - min(p.Bytes, p.Evictable)) }
+// lasting returns the bytes that count toward a node's fill.
+func (p Partition) lasting() int64 { return int64(p.Lasting()) }
 
-// awaited returns the owners that have not begun to receive their replica.
-func (p Partition) awaited() []ring.NodeID { return ring.Without(p.Owners, p.Holders) }
+// occupants returns the nodes on which the partition takes or claims room.
+func (p Partition) occupants() []ring.NodeID { return append(slices.Clip(p.Owners), p.Staying...) }
+
+// isSettled reports whether the partition is healthy, and has no move ahead.
+func (p Partition) isSettled() bool { return p.Healthy && ring.SameNodes(p.Owners, p.Holders) }
 
 // A Change is one step of a plan. It refers to the placement that results from the steps before it.
 type Change struct {
@@ -79,7 +83,7 @@ type Change struct {
 // Plan returns a few changes that make the cluster clearly more even. Usually there are none. Capacity comes before load, so a plan
 // moves either replicas or leaders.
 func Plan(c Cluster) []Change {
-	if changes := planReplicas(c); len(changes) > 0 {
+	if changes := PlanReplicas(c); len(changes) > 0 {
 		return changes
 	}
 	return planLeaders(c)
@@ -93,8 +97,8 @@ func Exceptions(changes []Change) (list []ring.Exception) {
 	return list
 }
 
-// whole is the unit of shares, which are thousandths. Integers make a plan identical on all processors.
-const whole = 1000
+// whole is the unit of shares, which are thousandths.
+const whole = int64(ledger.Whole)
 
 // unlimited is the capacity of a node without a limit.
 const unlimited = 1 << 44
@@ -107,13 +111,7 @@ func (n Node) capacity() int64 { return int64(min(cmp.Or(n.Capacity, unlimited),
 // share returns the share of the node's capacity that so many bytes take.
 func (n Node) share(bytes int64) int64 { return bytes * whole / n.capacity() }
 
-// load is like share, but judges a destination as the controller does before it begins a move. The second copy counts as used
-// space, and only the present capacity counts.
-func (n Node) load(bytes int64) int64 {
-	return (bytes + int64(n.SecondCopy)) * whole / (n.capacity() - int64(n.restored) + int64(n.SecondCopy))
-}
-
-func percent(share int64) int64 { return (share + 5) / 10 }
+func percent(share int64) int64 { return ledger.Fill(share).Percent() }
 
 // positions returns the index of each node in Nodes.
 func (c Cluster) positions() map[ring.NodeID]int {
@@ -124,20 +122,18 @@ func (c Cluster) positions() map[ring.NodeID]int {
 	return at
 }
 
-// sums adds up a size of the partitions for each of their owners.
+// sums adds up a size of the partitions for each of their occupants.
 func (c Cluster) sums(size func(p int) int64) []int64 {
 	sums, at := make([]int64, len(c.Nodes)), c.positions()
 	for p, partition := range c.Partitions {
-		for _, id := range partition.Owners {
+		for _, id := range partition.occupants() {
 			sums[at[id]] += size(p)
 		}
 	}
 	return sums
 }
 
-func (c Cluster) unevictable(p int) int64 { return c.Partitions[p].unevictable() }
-
-func (c Cluster) bytes(p int) int64 { return int64(c.Partitions[p].Bytes) }
+func (c Cluster) lasting(p int) int64 { return c.Partitions[p].lasting() }
 
 func (c Cluster) spread() zones.Spread {
 	owners := make([][]ring.NodeID, len(c.Partitions))

@@ -37,19 +37,19 @@ func (c Cluster) placements(isBetter func(fill float64, copied uint64) bool, vis
 		for _, owners := range sets {
 			fill, copied := fill, copied
 			for _, id := range owners {
-				used[id-1] += rest[0].Bytes
+				used[id-1] += rest[0].Memory
 				fill = max(fill, float64(used[id-1])/float64(c.Nodes[id-1].Capacity))
 				if !slices.Contains(rest[0].Owners, id) {
-					copied += rest[0].Bytes
+					copied += rest[0].Memory
 				}
 			}
 			place(rest[1:], fill, copied)
 			for _, id := range owners {
-				used[id-1] -= rest[0].Bytes
+				used[id-1] -= rest[0].Memory
 			}
 		}
 	}
-	place(slices.SortedFunc(slices.Values(c.Partitions), func(a, b Partition) int { return cmp.Compare(b.Bytes, a.Bytes) }), 0, 0)
+	place(slices.SortedFunc(slices.Values(c.Partitions), func(a, b Partition) int { return cmp.Compare(b.Memory, a.Memory) }), 0, 0)
 }
 
 // bestFill returns the fill of the fullest node in the best placement.
@@ -90,10 +90,10 @@ func smallClusters(t *testing.T, test func(*testing.T, Cluster) (copied, least u
 
 func TestReliefAgainstExhaustiveSearch(t *testing.T) {
 	smallClusters(t, func(t *testing.T, c Cluster) (copied, least uint64) {
-		c.grow(0.85 / c.fullest())
+		c.grow(0.9 / c.fullest())
 		start := c.clone()
-		copied = c.settle(t, planReplicas)
-		if best := start.bestFill(); c.fullest() > max(0.751, best/0.85) {
+		copied = c.settle(t, PlanReplicas)
+		if best := start.bestFill(); c.fullest() > max(0.851, best/0.85) {
 			t.Errorf("the fullest node is at %.3f, and at %.3f in the best placement", c.fullest(), best)
 		}
 		return copied, start.leastCopied(c.fullest(), copied)
@@ -105,7 +105,7 @@ func TestGrowthAgainstExhaustiveSearch(t *testing.T) {
 		c.grow(0.7 / c.fullest())
 		start := c.clone()
 		for c.fullest() < 1 {
-			copied += c.settle(t, planReplicas)
+			copied += c.settle(t, PlanReplicas)
 			c.grow(1.04)
 			start.grow(1.04)
 		}

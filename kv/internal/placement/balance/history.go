@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -17,7 +18,7 @@ const (
 	cooldownIntervals = 300 // how long a replica stays where a plan has put it
 	quietIntervals    = 80  // how long without a plan for replicas ends all such cooldowns
 	barIntervals      = 60  // how long a move that could not begin is not planned again
-	returnIntervals   = 10  // how long no plan returns a replica to the node from which a plan has taken it
+	reverseIntervals  = 10  // how long no plan returns a replica to the node from which a plan has taken it
 )
 
 // steadyShare is the share of the time in which a plan for leaders must have helped.
@@ -36,6 +37,7 @@ type History struct {
 	// plannedAt is when a plan last moved replicas.
 	plannedAt         time.Duration
 	cooldowns, barred []mark
+	returns           returns
 }
 
 // A sample holds each partition's unevictable bytes at one time, and its calls per second since the sample before.
@@ -47,7 +49,7 @@ type sample struct {
 
 // A mark applies to a replica until a given time.
 type mark struct {
-	Replica
+	ledger.Replica
 	until time.Duration
 }
 
@@ -72,7 +74,7 @@ func (h *History) Record(now time.Duration, c Cluster) {
 		} else if served := h.previous[p].Served; served <= partition.Served {
 			calls = int64(partition.Served-served) * int64(time.Second) / int64(now-h.samples[len(h.samples)-1].at)
 		}
-		s.bytes = append(s.bytes, partition.unevictable())
+		s.bytes = append(s.bytes, partition.lasting())
 		s.calls = append(s.calls, calls)
 	}
 	h.samples, h.previous = append(h.samples, s), c.Partitions
@@ -98,25 +100,31 @@ func (h *History) covering(intervals time.Duration) []sample {
 // needing a plan.
 func (h *History) Pause(c Cluster) (time.Duration, bool) {
 	var fullest int64
+	if len(c.Partitions) < 2 {
+		return 0, false
+	}
 	if len(c.Nodes) > c.Map.Replicas {
-		for node, used := range c.sums(c.unevictable) {
+		for node, used := range c.sums(c.lasting) {
 			fullest = max(fullest, c.Nodes[node].share(used))
 		}
 	}
 	isBusy := 2*slices.Max(c.led(c.calls)) >= c.busyCalls() && !c.isEvenlyLoaded()
-	if isBusy || fullest > whole/2 {
+	if isBusy || fullest > int64(ledger.Crowded.Fill()) {
 		return sampleIntervals * h.Interval, true
 	}
 	return 2 * sampleIntervals * h.Interval, fullest > whole/8
 }
 
-// Bar keeps plans from moving a partition to a node for a while.
-func (h *History) Bar(now time.Duration, replica Replica) {
-	h.barred = append(h.barred, mark{replica, now + barIntervals*h.Interval})
+// Redirected records changes that cancel or redirect moves which could not begin. Plans avoid those destinations for a while.
+func (h *History) Redirected(now time.Duration, changes []Change) {
+	h.returns.noteUndone(now, changes)
+	for _, change := range changes {
+		h.barred = append(h.barred, mark{ledger.Replica{Partition: change.Partition, Node: change.From}, now + barIntervals*h.Interval})
+	}
 }
 
 // HasPlanned reports whether a recent plan has chosen a replica.
-func (h *History) HasPlanned(replica Replica) bool {
+func (h *History) HasPlanned(replica ledger.Replica) bool {
 	return slices.ContainsFunc(h.cooldowns, func(m mark) bool { return m.Replica == replica })
 }
 
@@ -126,11 +134,11 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 	if len(h.previous) != len(c.Partitions) {
 		h.Record(now, c)
 	}
-	changes := planReplicas(h.restrict(now, c))
-	for _, change := range changes {
-		h.plannedAt = now
-		h.cooldowns = append(h.cooldowns, mark{Replica{change.Partition, change.To}, now + cooldownIntervals*h.Interval})
-		h.barred = append(h.barred, mark{Replica{change.Partition, change.From}, now + returnIntervals*h.Interval})
+	changes := h.PlanAtOnce(now, h.restrict(now, c))
+	if len(changes) == 0 && len(c.Map.Balance.Exceptions) > 0 {
+		changes = h.planReturns(now, h.withBars(c))
+	} else {
+		h.returns.possibleSince = nil
 	}
 	if len(changes) > 0 || now-h.leadersSince < fillingIntervals*h.Interval {
 		return changes
@@ -140,6 +148,30 @@ func (h *History) Plan(now time.Duration, c Cluster) []Change {
 		h.leadersSince = now
 	}
 	return changes
+}
+
+// PlanAtOnce is [PlanReplicas], without the destinations that recent plans have given up. It records the plan.
+func (h *History) PlanAtOnce(now time.Duration, c Cluster) []Change {
+	changes := PlanReplicas(h.withBars(c))
+	h.returns.noteUndone(now, changes)
+	for _, change := range changes {
+		from, to := ledger.Replica{Partition: change.Partition, Node: change.From}, ledger.Replica{Partition: change.Partition, Node: change.To}
+		h.plannedAt = now
+		h.cooldowns = append(h.cooldowns, mark{to, now + cooldownIntervals*h.Interval})
+		h.barred = append(h.barred, mark{from, now + reverseIntervals*h.Interval})
+	}
+	return changes
+}
+
+func (h *History) withBars(c Cluster) Cluster {
+	c = c.clone()
+	for _, m := range h.barred {
+		if m.Partition < len(c.Partitions) {
+			p := &c.Partitions[m.Partition]
+			p.Barred = append(slices.Clip(p.Barred), m.Node)
+		}
+	}
+	return c
 }
 
 // restrict keeps the replicas on the nodes that have only just filled, and the replicas that have moved recently. The latter may
@@ -157,12 +189,12 @@ func (h *History) restrict(now time.Duration, c Cluster) Cluster {
 			continue
 		}
 		recent, present := shares[node][:1+long], shares[node][0]
-		hasLasted := long > 2 && (slices.Min(recent) > fillingShare || hasRisenSteadily(recent[1:]))
-		refusesWrites := n.Full && slices.Min(recent[:1+short]) > fillingShare
-		if present > fillingShare && !hasLasted && !refusesWrites {
+		hasLasted := long > 2 && (slices.Min(recent) > comfortableShare || hasRisenSteadily(recent[1:]))
+		refusesWrites := n.Limits.Full && slices.Min(recent[:1+short]) > comfortableShare
+		if present > comfortableShare && !hasLasted && !refusesWrites {
 			n.KeepsReplicas = true
 		}
-		isNearlyFull[n.ID] = hasLasted && present > HealingShare*whole
+		isNearlyFull[n.ID] = hasLasted && present > int64(ledger.Optional.Fill())
 	}
 	isQuiet := now-h.plannedAt >= quietIntervals*h.Interval
 	for _, m := range h.cooldowns {
@@ -170,39 +202,32 @@ func (h *History) restrict(now time.Duration, c Cluster) Cluster {
 			p.Pinned = append(slices.Clip(p.Pinned), m.Node)
 		}
 	}
-	for _, m := range h.barred {
-		p := &c.Partitions[m.Partition]
-		p.Barred = append(slices.Clip(p.Barred), m.Node)
-	}
 	return c
 }
 
 // restoreCapacities judges a node that seems to be filling by a higher recent capacity. A disk briefly has less space while a replica
 // arrives or is being deleted, so each move would otherwise cause further moves.
 func (h *History) restoreCapacities(c Cluster) {
-	used := c.sums(c.unevictable)
+	used := c.sums(c.lasting)
 	for _, s := range h.covering(fillingIntervals) {
 		for i, n := range c.Nodes {
-			if n.share(used[i]) > fillingShare {
+			if n.share(used[i]) > comfortableShare {
 				c.Nodes[i].Capacity = max(n.Capacity, s.capacities[n.ID])
-				c.Nodes[i].restored += uint64(c.Nodes[i].capacity() - n.capacity())
 			}
 		}
 	}
 }
 
 // shares returns how full each node is with its present partitions, followed by how full they made it in the recent samples, the
-// newest first. It takes the higher of the target placement and the placement that can be reached.
+// newest first.
 func (h *History) shares(c Cluster) [][]int64 {
-	reachable, _ := c.reachable()
 	shares := make([][]int64, len(c.Nodes))
 	add := func(size func(p int) int64) {
-		inTarget, reached := c.sums(size), reachable.sums(size)
-		for node, n := range c.Nodes {
-			shares[node] = append(shares[node], n.share(max(inTarget[node], reached[node])))
+		for node, used := range c.sums(size) {
+			shares[node] = append(shares[node], c.Nodes[node].share(used))
 		}
 	}
-	add(c.unevictable)
+	add(c.lasting)
 	for _, s := range slices.Backward(h.covering(fillingIntervals)) {
 		add(func(p int) int64 { return s.bytes[p] })
 	}
@@ -241,7 +266,7 @@ func (h *History) planLeaders(c Cluster) []Change {
 			helped++
 		}
 	}
-	if helped*whole < steadyShare*len(samples) {
+	if int64(helped)*whole < steadyShare*int64(len(samples)) {
 		return nil
 	}
 	return changes

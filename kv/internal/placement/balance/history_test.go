@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -12,12 +13,12 @@ func TestReplicasCoolDownOnlyWhilePlansFollowEachOther(t *testing.T) {
 	const filling = 1
 	held := c.Map.PartitionsOf(filling)
 	for _, p := range held {
-		c.Partitions[p].Bytes = 800 * mebibyte / uint64(len(held))
+		c.Partitions[p].Memory = 880 * mebibyte / uint64(len(held))
 	}
 	h.Record(0, c)
 	for _, p := range held {
 		for _, id := range c.Partitions[p].Owners {
-			h.cooldowns = append(h.cooldowns, mark{Replica{p, id}, cooldownIntervals * time.Second})
+			h.cooldowns = append(h.cooldowns, mark{ledger.Replica{Partition: p, Node: id}, cooldownIntervals * time.Second})
 		}
 	}
 	now := time.Duration(0)

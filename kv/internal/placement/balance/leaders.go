@@ -50,7 +50,9 @@ func planLeaders(c Cluster) (changes []Change) {
 	}
 	k.sortItems()
 	moves := k.relieve(aim{
-		trigger: max(busyShare, c.busyCalls()*whole/average), floor: whole, ceiling: math.MaxInt64, price: leaderPrice,
+		trigger: func(int) int64 { return max(busyShare, c.busyCalls()*whole/average) },
+		floor:   func(int) int64 { return whole },
+		ceiling: math.MaxInt64, price: leaderPrice,
 		worthwhile: func(node int) []int64 { return []int64{k.share(node) * (whole - leastSpreading) / whole} },
 		prepare:    func([]int, int64) {},
 	})

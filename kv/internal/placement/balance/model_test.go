@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -15,11 +16,12 @@ const mebibyte = 1 << 20
 
 // newCluster returns an empty cluster as the ring places it. Each node has a capacity of 1000 MiB.
 func newCluster(t *testing.T, nodes, zones, partitions, replicas int) Cluster {
-	var c Cluster
+	c := Cluster{Allowance: ledger.ForOptional}
 	var members []ring.Member
 	for i := range nodes {
 		members = append(members, ring.Member{ID: ring.NodeID(i + 1), Zone: fmt.Sprint(i % zones)})
-		c.Nodes = append(c.Nodes, Node{ID: members[i].ID, Capacity: 1000 * mebibyte, Ready: true})
+		c.Nodes = append(c.Nodes, Node{ID: members[i].ID, Ready: true})
+		c.Nodes[i].setLimit(1000 * mebibyte)
 	}
 	m, err := directory.FirstMap(1, "", members, partitions, ring.Settings{Replicas: replicas})
 	if err != nil {
@@ -33,12 +35,14 @@ func newCluster(t *testing.T, nodes, zones, partitions, replicas int) Cluster {
 	return c
 }
 
+func (n *Node) setLimit(bytes uint64) { n.Limits.Memory, n.Capacity = bytes, bytes }
+
 // skewed returns a copy of c with some large nodes, some large partitions and some busy partitions.
 func skewed(c Cluster, random *rand.Rand) Cluster {
 	c = c.clone()
 	for i := range c.Nodes {
 		if random.IntN(4) == 0 {
-			c.Nodes[i].Capacity *= 2
+			c.Nodes[i].setLimit(2000 * mebibyte)
 		}
 	}
 	draw := func() uint64 {
@@ -48,7 +52,7 @@ func skewed(c Cluster, random *rand.Rand) Cluster {
 		return 50 + random.Uint64N(100)
 	}
 	for p := range c.Partitions {
-		c.Partitions[p].Bytes, c.Partitions[p].Calls = draw()*mebibyte, draw()
+		c.Partitions[p].Memory, c.Partitions[p].Calls = draw()*mebibyte, draw()
 	}
 	return c
 }
@@ -56,7 +60,7 @@ func skewed(c Cluster, random *rand.Rand) Cluster {
 // grow multiplies the size of all partitions.
 func (c Cluster) grow(factor float64) {
 	for p := range c.Partitions {
-		c.Partitions[p].Bytes = uint64(float64(c.Partitions[p].Bytes) * factor)
+		c.Partitions[p].Memory = uint64(float64(c.Partitions[p].Memory) * factor)
 	}
 }
 
@@ -64,7 +68,7 @@ func (c Cluster) fills() []float64 {
 	fills := make([]float64, len(c.Nodes))
 	for _, p := range c.Partitions {
 		for _, id := range p.Owners {
-			fills[id-1] += float64(p.Bytes) / float64(c.Nodes[id-1].Capacity)
+			fills[id-1] += float64(p.Memory) / float64(c.Nodes[id-1].Capacity)
 		}
 	}
 	return fills
@@ -108,7 +112,7 @@ func (c Cluster) carryOut(t *testing.T, changes []Change) (copied uint64) {
 		if p.Leader == change.From {
 			p.Leader = change.To
 		}
-		copied += p.Bytes
+		copied += p.Memory
 	}
 	for node, fill := range c.fills() {
 		if fill > before[node]+1e-9 && fill > min(0.9, slices.Max(before)) {

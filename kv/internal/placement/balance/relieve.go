@@ -14,8 +14,8 @@ const (
 
 // An aim says how far nodes are relieved. All values are shares of a node's capacity.
 type aim struct {
-	// trigger is the share above which a node is relieved, and floor is the share at which relief ends.
-	trigger, floor int64
+	// trigger returns the share above which a node is relieved, and floor returns the share at which its relief ends.
+	trigger, floor func(node int) int64
 	// ceiling is the most that a node which needs no relief may end with.
 	ceiling int64
 	// price is the most that a plan may pay for each unit that it takes off the sources beyond a worthwhile level.
@@ -30,7 +30,7 @@ type aim struct {
 func (k *packing) relieve(a aim) []move {
 	var sources []int
 	for node := range k.used {
-		if k.share(node) > a.trigger && len(k.items[node]) > 0 {
+		if k.share(node) > a.trigger(node) && len(k.items[node]) > 0 {
 			sources = append(sources, node)
 		}
 	}
@@ -63,10 +63,11 @@ func (k *packing) descend(a aim, sources []int, level int64) (best []move) {
 		if relief := k.above(sources, peak); best == nil || costOf(moves)-costOf(best) <= a.price*(relief-bestRelief) {
 			best, bestRelief = moves, relief
 		}
-		if peak <= a.floor {
+		floor := a.floor(sources[0])
+		if peak <= floor {
 			return best
 		}
-		level = max(a.floor, peak-max(leastStep, peak/40))
+		level = max(floor, peak-max(leastStep, peak/40))
 	}
 }
 

@@ -5,15 +5,16 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/kv/internal/placement/zones"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // These constants are shares of a node's capacity.
 const (
-	fillingShare  = 750 // a node above this share is relieved
-	relievedShare = 700 // relief ends here
-	leastRelief   = 50  // a smaller gain is not worth copying data
+	comfortableShare = int64(ledger.Comfortable) * whole / 100
+	fillingShare     = int64(ledger.Healing) * whole / 100
+	leastRelief      = 50 // a smaller gain is not worth copying data
 )
 
 // replicaPrice is the [aim.price] for replicas.
@@ -22,63 +23,88 @@ const replicaPrice = 5
 // maxDestinations is how many of the nodes with the most free capacity are tried for each replica.
 const maxDestinations = 8
 
-// planReplicas relieves the nodes that the target placement fills. If some of its replicas have no capacity anywhere, the cluster
-// will not reach that placement, so the nodes are then judged without those moves.
-func planReplicas(c Cluster) []Change {
+// PlanReplicas relieves the nodes that the target placement fills. If that does not help, the nodes are judged without the moves
+// that cannot begin.
+func PlanReplicas(c Cluster) []Change {
 	if len(c.Partitions) < 2 || len(c.Nodes) <= c.Map.Replicas {
 		return nil
 	}
-	c = c.withoutHopelessMoves()
 	if changes := newReplicaPlan(c).changes(); len(changes) > 0 {
 		return changes
 	}
-	if reachable, differs := c.reachable(); differs {
-		return newReplicaPlan(reachable).changes()
+	if changes := planReachable(c); len(changes) > 0 {
+		return changes
+	}
+	return planLastChance(c)
+}
+
+// planReachable relieves the nodes as they are without the moves that cannot begin. The destinations of those moves receive
+// replicas only from a full node, because the next plan for the target placement might send them away again.
+func planReachable(c Cluster) []Change {
+	open, awaited := c.reachable()
+	if len(awaited) == 0 {
+		return planBesideFailure(open)
+	}
+	plan := func(c Cluster) []Change {
+		if changes := newReplicaPlan(c).changes(); len(changes) > 0 {
+			return changes
+		}
+		return planBesideFailure(c)
+	}
+	closed, used := open.clone(), open.sums(open.lasting)
+	for node, n := range c.Nodes {
+		closed.Nodes[node].Ready = n.Ready && !awaited[n.ID]
+		open.Nodes[node].KeepsReplicas = n.KeepsReplicas || n.share(used[node]) < whole
+	}
+	if changes := plan(closed); len(changes) > 0 {
+		return changes
+	}
+	at := c.positions()
+	leavesFullNode := func(change Change) bool { return !open.Nodes[at[change.From]].KeepsReplicas }
+	if changes := plan(open); slices.ContainsFunc(changes, leavesFullNode) {
+		return changes
 	}
 	return nil
 }
 
-// withoutHopelessMoves returns the cluster in which a partition stays where it is if it need not move, and is too large for every
-// other node. Such a move would claim its destination for good, and seem to free capacity that a lost replica then waits for.
-func (c Cluster) withoutHopelessMoves() Cluster {
-	c = c.clone()
-	for p := range c.Partitions {
-		partition := &c.Partitions[p]
-		isComplete := partition.Healthy && len(partition.Holders) == len(partition.Owners)
-		if !isComplete || len(partition.awaited()) == 0 {
-			continue
-		}
-		mayHaveToLeave := func(n Node) bool { return !n.Ready && slices.Contains(partition.Holders, n.ID) }
-		mayTake := func(n Node) bool {
-			isCandidate := (n.Ready || slices.Contains(partition.Owners, n.ID)) && !slices.Contains(partition.Holders, n.ID)
-			return isCandidate && n.share(partition.unevictable()) < OptionalShare*whole
-		}
-		if !slices.ContainsFunc(c.Nodes, mayHaveToLeave) && !slices.ContainsFunc(c.Nodes, mayTake) {
-			partition.Owners, partition.Pinned = partition.Holders, partition.Holders
-		}
+// planLastChance relieves a node that is not filling yet, if no plan could help it once all data has grown that far. A large
+// replica can move only while another node still has the room for it.
+func planLastChance(c Cluster) []Change {
+	c.isProjected = true
+	changes := newReplicaPlan(c).changes()
+	if len(changes) == 0 {
+		return nil
 	}
-	return c
+	node, grown := c.positions()[changes[0].From], c.clone()
+	grown.isProjected = false
+	share := max(c.Nodes[node].share(c.sums(c.lasting)[node]), 1)
+	for p := range grown.Partitions {
+		grown.Partitions[p].Weight = grown.Partitions[p].Times(uint64(fillingShare+leastRelief), uint64(share))
+	}
+	if slices.ContainsFunc(newReplicaPlan(grown).changes(), func(later Change) bool { return later.From == changes[0].From }) {
+		return nil
+	}
+	return changes
 }
 
-// reachable returns the cluster in which each partition stays where it is if its move cannot begin.
-func (c Cluster) reachable() (reachable Cluster, differs bool) {
-	c = c.clone()
-	used, at, ceiling := c.sums(c.unevictable), c.positions(), c.ceiling()
-	isUnready := func(id ring.NodeID) bool { return !c.Nodes[at[id]].Ready }
-	lacksCapacity := func(id ring.NodeID) bool { return c.Nodes[at[id]].share(used[at[id]]) > ceiling }
+// reachable returns the cluster in which each partition that has to stay is where it is, and the nodes that such partitions await.
+func (c Cluster) reachable() (reachable Cluster, awaited map[ring.NodeID]bool) {
+	c, awaited = c.clone(), map[ring.NodeID]bool{}
 	for p := range c.Partitions {
 		partition := &c.Partitions[p]
-		awaited := partition.awaited()
-		if len(awaited) > 0 && (slices.ContainsFunc(awaited, lacksCapacity) || slices.ContainsFunc(partition.Owners, isUnready)) {
-			partition.Owners, partition.Pinned = partition.Holders, partition.Holders
-			differs = true
+		if len(partition.Staying) == 0 {
+			continue
 		}
+		for _, id := range ring.Without(partition.Owners, partition.Holders) {
+			awaited[id] = true
+		}
+		partition.Owners, partition.Pinned, partition.Staying = partition.Holders, partition.Holders, nil
 	}
-	for node, n := range c.Nodes { // what capacity such a node has is meant for the replicas that it awaits
-		c.Nodes[node].Ready = n.Ready && !lacksCapacity(n.ID)
-	}
-	return c, differs
+	return c, awaited
 }
+
+// ceiling returns the share of a node that a move may fill with bytes that eviction cannot free.
+func (c Cluster) ceiling() int64 { return int64(c.Allowance.Lasting.Fill()) }
 
 // A replicaPlan is the packing of replicas on nodes.
 type replicaPlan struct {
@@ -102,7 +128,7 @@ type replicaPlan struct {
 func newReplicaPlan(c Cluster) *replicaPlan {
 	r := &replicaPlan{Cluster: c, occupancy: c.occupancy(), at: c.positions(), spread: c.spread()}
 	r.awaits, r.overbooked = make([]bool, len(c.Nodes)), make([]bool, len(c.Nodes))
-	r.packing = packing{used: c.sums(c.unevictable), items: make([][]item, len(c.Nodes)), options: r.movesOf, isFeasible: r.occupancy.hasOrder}
+	r.packing = packing{used: c.sums(c.lasting), items: make([][]item, len(c.Nodes)), options: r.movesOf, isFeasible: r.occupancy.hasOrder}
 	r.leastPrice = 1
 	for node, n := range c.Nodes {
 		r.capacity = append(r.capacity, n.capacity())
@@ -111,16 +137,16 @@ func newReplicaPlan(c Cluster) *replicaPlan {
 		}
 	}
 	for p, partition := range c.Partitions {
-		isSettled := partition.Healthy && ring.SameNodes(partition.Owners, partition.Holders)
+		isSettled := partition.isSettled() && len(partition.Failing) == 0
 		for _, id := range ring.Without(partition.Owners, partition.Pinned) {
-			it := item{p, r.at[id], partition.unevictable()}
+			it := item{p, r.at[id], partition.lasting()}
 			isAwaited := !r.holds(it.node, p)
 			if it.size > 0 && (isAwaited || (isSettled && !c.Nodes[it.node].KeepsReplicas)) {
 				r.items[it.node] = append(r.items[it.node], it)
 			}
 			if isAwaited {
 				r.awaits[it.node] = true
-				r.overbooked[it.node] = r.share(it.node) >= r.occupancy.ceiling
+				r.overbooked[it.node] = r.share(it.node) >= r.ceiling()
 				r.leastPrice = 0
 			}
 		}
@@ -136,20 +162,16 @@ func (c Cluster) holds(node, p int) bool {
 
 func (r *replicaPlan) changes() (changes []Change) {
 	moves := r.relieve(aim{
-		trigger: fillingShare, floor: relievedShare, ceiling: r.occupancy.ceiling, price: replicaPrice,
+		trigger: r.trigger, floor: r.floor, ceiling: r.ceiling(), price: replicaPrice,
 		worthwhile: r.worthwhile, prepare: r.prepare,
 	})
 	before := slices.Clone(r.used)
 	r.shift(moves, 1)
 	for _, m := range moves {
-		from, to := r.Nodes[m.node], r.Nodes[m.to]
-		change := Change{Exception: ring.Exception{Partition: m.partition, From: from.ID, To: to.ID}}
-		if !r.holds(m.to, m.partition) {
-			change.Bytes = r.Partitions[m.partition].Bytes
-		}
+		from, change := r.Nodes[m.node], r.change(m)
 		was, after := from.share(before[m.node]), percent(r.share(m.node))
 		switch {
-		case was <= fillingShare || after >= percent(was):
+		case was <= comfortableShare || after >= percent(was):
 			change.Reason = fmt.Sprintf("node %d needs the room for another replica", from.ID)
 		case !r.awaits[m.node]:
 			change.Reason = fmt.Sprintf("node %d is %d%% full, and %d%% after this plan", from.ID, percent(was), after)
@@ -161,7 +183,28 @@ func (r *replicaPlan) changes() (changes []Change) {
 	return changes
 }
 
-// worthwhile returns the levels that are worth reaching for a node. Any gain will do if it lets waiting replicas arrive.
+// trigger returns the share above which a node is relieved. It is lower if the node has yet to receive replicas, or if the data has yet
+// to arrive, because relief then copies little or nothing.
+func (r *replicaPlan) trigger(node int) int64 {
+	if r.awaits[node] || r.isProjected {
+		return comfortableShare
+	}
+	return fillingShare
+}
+
+func (r *replicaPlan) floor(node int) int64 { return r.trigger(node) - leastRelief }
+
+// change returns a move as a change without a reason.
+func (r *replicaPlan) change(m move) Change {
+	change := Change{Exception: ring.Exception{Partition: m.partition, From: r.Nodes[m.node].ID, To: r.Nodes[m.to].ID}}
+	if !r.holds(m.to, m.partition) {
+		change.Bytes = r.Partitions[m.partition].Memory
+	}
+	return change
+}
+
+// worthwhile returns the levels that are worth reaching for a node. Any gain will do if it lets waiting replicas arrive, or lets
+// the node accept writes again.
 func (r *replicaPlan) worthwhile(node int) []int64 {
 	gain := int64(leastRelief)
 	if items := r.items[node]; len(items) > maxChanges { // with many small partitions, relief takes several plans
@@ -174,10 +217,14 @@ func (r *replicaPlan) worthwhile(node int) []int64 {
 		}
 	}
 	lower := min(r.share(node)-gain, maxShare)
+	levels := []int64{lower}
 	if r.overbooked[node] {
-		return []int64{r.occupancy.ceiling - 1, lower}
+		levels = []int64{r.ceiling() - 1, lower}
 	}
-	return []int64{lower}
+	if lower < whole && r.share(node) >= whole {
+		levels = append(levels, whole-1)
+	}
+	return levels
 }
 
 func (r *replicaPlan) hasReadyNodeBelow(share int64) bool {
@@ -186,14 +233,14 @@ func (r *replicaPlan) hasReadyNodeBelow(share int64) bool {
 
 func (r *replicaPlan) prepare(sources []int, level int64) {
 	r.sources, r.level, r.destinations = sources, level, map[item][]int{}
-	free := func(node int) int64 { return r.capacity[node]*min(level, r.occupancy.ceiling)/whole - r.used[node] }
+	free := func(node int) int64 { return r.capacity[node]*min(level, r.ceiling())/whole - r.used[node] }
 	slices.SortStableFunc(r.byFreeBytes, func(a, b int) int { return cmp.Compare(free(b), free(a)) })
 }
 
 // movesOf appends the possible moves of a replica. Their cost is mainly the additional bytes that they copy.
 func (r *replicaPlan) movesOf(list []move, it item, earlier []move) []move {
 	partition, isHeld := &r.Partitions[it.partition], r.holds(it.node, it.partition)
-	if isHeld && r.overbooked[it.node] && r.level >= r.occupancy.ceiling { // waiting replicas would only take its place
+	if isHeld && r.overbooked[it.node] && r.level >= r.ceiling() { // waiting replicas would only take its place
 		return list
 	}
 	owners, hasMoved := partition.Owners, false
@@ -210,7 +257,7 @@ func (r *replicaPlan) movesOf(list []move, it item, earlier []move) []move {
 		}
 		cost := int64(1)
 		if !r.holds(to, it.partition) {
-			cost += bytes * min(r.Nodes[to].share(r.occupancy.unevictable[to]+it.size), maxShare) / whole / 8 // an emptier node is better
+			cost += bytes * min(r.Nodes[to].share(int64(r.occupancy.loads[to].Lasting())+it.size), maxShare) / whole / 8 // an emptier node is better
 		}
 		if isHeld {
 			cost += bytes
@@ -255,23 +302,8 @@ func (r *replicaPlan) destinationsOf(it item) []int {
 func (r *replicaPlan) allows(owners []ring.NodeID, it item, to int) bool {
 	n := r.Nodes[to]
 	isExcluded := slices.Contains(owners, n.ID) || slices.Contains(r.Partitions[it.partition].Barred, n.ID)
-	if isExcluded || r.blocksHealing(owners, it, to) {
+	if isExcluded {
 		return false
 	}
-	return n.Ready && n.share(it.size) < r.occupancy.ceiling && r.spread.Allows(owners, r.Nodes[it.node].ID, n.ID)
-}
-
-// blocksHealing reports whether a move would make a lost replica depend on a destination without capacity. Any new replica of a partition
-// replaces the lost one first, so keeping a present holder instead of a new replica is not free.
-func (r *replicaPlan) blocksHealing(owners []ring.NodeID, it item, to int) bool {
-	partition := &r.Partitions[it.partition]
-	isComplete := partition.Healthy && len(partition.Holders) >= len(owners)
-	cancelsCopy := !r.holds(it.node, it.partition) && r.holds(to, it.partition)
-	if isComplete || !cancelsCopy || r.overbooked[it.node] {
-		return false
-	}
-	return slices.ContainsFunc(ring.Without(owners, partition.Holders), func(id ring.NodeID) bool {
-		node := r.at[id]
-		return r.Nodes[node].share(r.occupancy.unevictable[node]) >= r.occupancy.ceiling
-	})
+	return n.Ready && n.share(it.size) < r.ceiling() && r.spread.Allows(owners, r.Nodes[it.node].ID, n.ID)
 }

@@ -8,11 +8,9 @@ import (
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/directory"
-	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/kv/internal/placement/related"
-	"github.com/understudy-kv/understudy/kv/wire"
-	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/message"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -57,8 +55,9 @@ type Partition struct {
 	Evictable uint64
 }
 
-// NewInputs combines the statuses of the members of m. The argument goal is the target placement of m.
-func NewInputs(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Inputs {
+// NewInputs describes a surveyed cluster with the target placement goal.
+func NewInputs(cluster survey.Survey, l ledger.Ledger, goal ring.Map) Inputs {
+	m := cluster.Map
 	count := m.Partitions()
 	if m.Resizing() && m.Resize.Partitions <= len(m.Owners) {
 		count = m.Resize.Partitions
@@ -68,9 +67,9 @@ func NewInputs(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Inp
 		Sizes: map[string]related.Size{}, Capacity: map[ring.NodeID]uint64{},
 	}
 	for _, member := range m.Members {
-		status := statusOf(member.ID)
+		status := cluster.Status(member.ID)
 		if !member.LeftBehind { // like a dead node, it sets no limit
-			s.Capacity[member.ID] = balance.Capacity(status, math.MaxUint64) // a rule can make its partition any size
+			s.Capacity[member.ID] = l.Capacity(member.ID, math.MaxUint64) // a rule can make its partition any size
 		}
 		s.Scanned = s.Scanned || status.Scanned
 		if status.HashingClients > 0 {
@@ -81,7 +80,7 @@ func NewInputs(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Inp
 	sums, measured := map[string]related.Size{}, map[string]int{}
 	ruled := ruledPrefixes(m)
 	for p := range m.Span() {
-		leader := leaderOf(m, p, statusOf)
+		id, leader := cluster.Leader(p)
 		s.Supported = s.Supported && leader.Summary.Level >= directory.RulesLevel
 		s.Bytes += leader.Summary.MemoryBytes
 		report := related.DecodeReport(leader.Report)
@@ -98,8 +97,8 @@ func NewInputs(m, goal ring.Map, statusOf func(ring.NodeID) wire.NodeStatus) Inp
 				s.Sizes[size.Prefix] = size
 			}
 		}
-		if p == 0 && leader.Raft.Role == raft.Leader {
-			coordinator := statusOf(ring.NodeID(leader.Raft.Leader)).Coordinator
+		if p == 0 && id != 0 {
+			coordinator := cluster.Status(id).Coordinator
 			s.Spanning = related.DecodeReport(coordinator.Report).Rates
 			s.LacksCapacity = m.Resizing() && coordinator.LacksRoomFor != 0 && coordinator.LacksRoomFor == m.Resize.Epoch
 		}
@@ -135,16 +134,6 @@ func bytesOutside(prefixes []string, bytes uint64, sizes []related.Size) uint64 
 		bytes -= min(bytes, sizes[i].Bytes)
 	}
 	return bytes
-}
-
-// leaderOf returns the status of the newest leader of a partition, or zero.
-func leaderOf(m ring.Map, p int, statusOf func(ring.NodeID) wire.NodeStatus) (leader message.Status) {
-	for _, id := range m.Holders(p) {
-		if s, _ := statusOf(id).Replica(p); s.Raft.Role == raft.Leader && s.Raft.Vote.Term > leader.Raft.Vote.Term {
-			leader = s
-		}
-	}
-	return leader
 }
 
 func sumByPrefix(rates []related.Rate) (sums []related.Rate) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -17,17 +18,17 @@ type Shortage struct {
 
 // A limit says when a rule overfills a node. Both fields are percentages of the node's capacity.
 type limit struct {
-	filled int64 // the node holds more than this
-	excess int64 // and it would hold at least this much less if the rule's keys were hashed
+	filled ledger.Percent // the node holds more than this
+	excess int64          // and it would hold at least this much less if the rule's keys were hashed
 }
 
 // The gap between the limits for adding and for dropping an automatic rule prevents oscillation.
 var (
-	addLimit      = limit{filled: 75, excess: 1}
-	operatorLimit = limit{filled: 90, excess: 1}
-	dropLimits    = []limit{{filled: 90, excess: 5}, {filled: 100, excess: 2}}
+	addLimit      = limit{filled: ledger.Comfortable, excess: 1}
+	operatorLimit = limit{filled: ledger.Optional, excess: 1}
+	dropLimits    = []limit{{filled: ledger.Optional, excess: 5}, {filled: ledger.Full, excess: 2}}
 	// crowdingLimit hastens the end of a rule that costs more than it saves.
-	crowdingLimit = limit{filled: 50, excess: 5}
+	crowdingLimit = limit{filled: ledger.Crowded, excess: 5}
 )
 
 // Place returns the rules for a layout, each with its slot, and the wanted rules that do not fit. It leaves those out,
@@ -222,11 +223,12 @@ func (p *plan) remove(rule ring.Rule) {
 // exceeds reports whether a node with so many bytes, of which a rule causes the given gain, is beyond a limit.
 func (p *plan) exceeds(l limit, id ring.NodeID, bytes, gain int64) bool {
 	capacity := int64(p.Capacity[id])
-	return capacity > 0 && 100*bytes > l.filled*capacity && 100*gain >= l.excess*capacity
+	return capacity > 0 && 100*bytes > int64(l.filled)*capacity && 100*gain >= l.excess*capacity
 }
 
 func (p *plan) hasFullNode() bool {
-	return slices.ContainsFunc(p.Map.Members, func(m ring.Member) bool { return p.exceeds(limit{filled: 100}, m.ID, p.bytes[m.ID], 0) })
+	isFull := func(m ring.Member) bool { return p.exceeds(limit{filled: ledger.Full}, m.ID, p.bytes[m.ID], 0) }
+	return slices.ContainsFunc(p.Map.Members, isFull)
 }
 
 // shed records the rules that overfill a node, and removes the automatic rules among them. It begins with the largest.

@@ -142,7 +142,7 @@ func (j *Judge) judgeSelf(v View) verdict {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	switch {
-	case !j.cutOff || len(candidates) == 0 || !v.isFit(candidates[0].ID):
+	case !j.cutOff || len(candidates) == 0 || !v.canServe(candidates[0].ID):
 		j.outdoneAt = time.Time{}
 	case j.outdoneAt.IsZero():
 		j.outdoneAt = time.Now()

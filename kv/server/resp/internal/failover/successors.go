@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/internal/placement/reach"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -63,7 +63,7 @@ func (v View) Candidates() []ring.Member {
 	list := slices.DeleteFunc(slices.Clone(v.Members), func(m ring.Member) bool { return m.ID == v.Master.ID || !v.Serves(m.ID) })
 	var suitable []ring.NodeID
 	for _, m := range list {
-		if v.isFit(m.ID) && m.State == ring.Active && !m.LeadsLast() {
+		if v.fitness(m.ID) == survey.Fit {
 			suitable = append(suitable, m.ID)
 		}
 	}
@@ -75,7 +75,7 @@ func (v View) Candidates() []ring.Member {
 	rank := func(m ring.Member) (rank int) {
 		holdsNoReplica := len(v.Owners) > 0 && !v.Owns(m.ID, 0)
 		for _, isWorse := range []bool{
-			!v.isFit(m.ID), m.State != ring.Active, m.LeadsLast(), slices.Contains(distant, m.ID), m.ID != leader.ID, holdsNoReplica,
+			!v.canServe(m.ID), m.State != ring.Active, m.LeadsLast(), slices.Contains(distant, m.ID), m.ID != leader.ID, holdsNoReplica,
 		} {
 			rank <<= 1
 			if isWorse {
@@ -88,17 +88,10 @@ func (v View) Candidates() []ring.Member {
 	return list
 }
 
-// isFit reports whether a candidate has answered that it runs, is not stopping, and has enough reliable links to serve.
-func (v View) isFit(id ring.NodeID) bool {
-	status := v.statuses[id]
-	var unreliable []actors.NodeID
-	for _, h := range status.Hearings {
-		if h.Broken() || h.Flapping {
-			unreliable = append(unreliable, h.Node)
-		}
-	}
-	return status.Recovered && !status.Leaving && !reach.IsCutOff(&v.Map, v.Span(), unreliable)
-}
+// fitness returns how suitable a candidate is by its own answer.
+func (v View) fitness(id ring.NodeID) survey.Fitness { return survey.Of(v.Map, v.statuses).Fitness(id) }
+
+func (v View) canServe(id ring.NodeID) bool { return v.fitness(id).CanServe() }
 
 // askCandidates returns the statuses of the most promising candidates. The result must not be modified.
 func (j *Judge) askCandidates(ctx context.Context, v View) map[ring.NodeID]wire.NodeStatus {
