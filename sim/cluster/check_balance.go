@@ -18,9 +18,9 @@ import (
 
 const (
 	// fillingPercent is the part of its capacity above which a server is relieved, if that gains reliefPoints.
-	fillingPercent, reliefPoints = 75, 5
+	fillingPercent, reliefPoints = 85, 5
 	// fillingDiskPercent is the most that [moveWatch.diskPercent] then returns, because it counts one snapshot twice.
-	fillingDiskPercent = 86
+	fillingDiskPercent = 92
 	// memoryMargin is by how many points a node's own measure of its memory may differ from the harness's measure.
 	memoryMargin = 2
 

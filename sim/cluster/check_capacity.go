@@ -80,44 +80,28 @@ func (r *run) nothingFits() bool {
 	return waiting && (!m.Resizing() || r.keysCannotFit(m))
 }
 
-// replicaFits reports whether a server has capacity for a replica of partition p, beside the replicas that it has.
+// replicaFits reports whether the manual promises a server's new replica of partition p its room. A missing third copy may go to any
+// server.
 func (r *run) replicaFits(m, goal ring.Map, p int, id ring.NodeID) bool {
-	limit, held := r.limitOf(id), r.loadsOf(m.Owners)
-	after := held[id] + r.partitionBytes(p)
-	// scaled returns the load that would make this server as full as another.
-	scaled := func(o ring.NodeID) int { return int(int64(held[o]) * int64(limit) / int64(max(r.limitOf(o), 1))) }
-	member, _ := m.Member(id)
-	leaving := ring.Without(m.Owners[p], goal.Owners[p])
-	needed := len(m.Owners[p]) < len(goal.Owners[p]) || slices.ContainsFunc(leaving, func(o ring.NodeID) bool {
-		owner, _ := m.Member(o)
-		return owner.State != ring.Active || !r.runs(o)
-	})
-	relieves := slices.ContainsFunc(leaving, func(o ring.NodeID) bool { return scaled(o) > after })
-	// A node knows its own load to within one percent.
-	isFull := func(n actors.NodeID) bool { return 100*scaled(ring.NodeID(n)) >= 101*limit }
-	isRequested := slices.ContainsFunc(leaving, func(o ring.NodeID) bool {
+	held, size := r.loadsOf(m.Owners), r.partitionBytes(p)
+	isWithin := func(o ring.NodeID, bytes, percent int) bool { return 100*bytes < percent*r.limitOf(o) }
+	isRequested := slices.ContainsFunc(ring.Without(m.Owners[p], goal.Owners[p]), func(o ring.NodeID) bool {
 		owner, _ := m.Member(o)
 		return owner.State != ring.Active
 	})
-	isLost := func(o ring.Member) bool { return o.State == ring.Active && !r.runs(o.ID) }
-	fillsLater := func(n actors.NodeID) bool {
-		other := scaled(ring.NodeID(n))
-		return ring.NodeID(n) != id && (100*other <= healedPercent*limit || other < min(r.loadsOf(goal.Owners)[id], limit))
+	isLost := func(o ring.NodeID) bool { return !r.runs(o) && !goal.Owns(o, p) }
+	mayHeal := func(o ring.Member) bool {
+		return o.State == ring.Active && r.runs(o.ID) && !m.Owns(o.ID, p) && isWithin(o.ID, held[o.ID]+size, healedPercent)
 	}
-	switch {
-	case m.Spare(p):
+	switch member, _ := m.Member(id); {
+	case m.Spare(p), m.Owns(member.Replaces, p) && isWithin(id, max(held[id]+size, r.loadsOf(goal.Owners)[id]), overshootPercent):
 		return true
-	case !isRequested && slices.ContainsFunc(m.Members, isLost) && slices.ContainsFunc(r.servers, fillsLater):
-		if !needed { // the lost replicas have the first claim to the capacity
-			after = max(after, r.loadsOf(goal.Owners)[id])
-		}
-		return 100*after <= healedPercent*limit
-	case needed && (slices.Contains(leaving, member.Replaces) || slices.ContainsFunc(r.servers, isFull)):
-		return after < limit || 100*max(after, r.loadsOf(goal.Owners)[id]) <= overshootPercent*limit
-	case needed || relieves:
-		return after < limit
+	case m.Replicas == safeFactor && slices.ContainsFunc(m.Owners[p], isLost) && slices.ContainsFunc(m.Members, mayHeal):
+		return true
+	case isRequested:
+		return isWithin(id, held[id]+size, 100)
 	}
-	return 100*after <= reservePercent*limit
+	return isWithin(id, max(held[id]+size, r.loadsOf(goal.Owners)[id]), healedPercent)
 }
 
 // keysCannotFit reports whether the change of the partition count would overfill a server.

@@ -15,6 +15,8 @@ import (
 const (
 	// The controller reacts to bytes and to calls within these times. Like its interval, they are half of real times.
 	bytesReaction, callsReaction = 15 * time.Second, 30 * time.Second
+	// returnTime is how long replicas wait before they return to the ring. It is half of the real time too.
+	returnTime = time.Minute
 	// heavyCalls is a number of calls per second that keeps each of several leaders busy.
 	heavyCalls = 5 * busyCalls
 )
@@ -53,9 +55,10 @@ func (d *drill) expectNoMoves(duration time.Duration, situation string) {
 }
 
 // balanceBytes puts all data into the partitions of one server. They must stay while that server has capacity, while the data can
-// be evicted, and while balancing is off. After that, the server must be relieved.
+// be evicted, and while balancing is off. After that, the server must be relieved, and
+// get its replicas back once the data has gone.
 func (d *drill) balanceBytes() {
-	const lowFill, tightFill = fillingPercent - 10, fillingPercent + 15
+	const lowFill, tightFill = fillingPercent - 15, fillingPercent + 7
 	r := d.run
 	if !d.needs(r.plan.Limits.Memory > 0 && r.plan.Volume() == 0, "a memory limit and unlimited volumes") || !d.resetBalance() {
 		return
@@ -88,6 +91,14 @@ func (d *drill) balanceBytes() {
 	d.expectNoMoves(bytesReaction, "again, although the data has not changed")
 	moved := r.balanced.replicas - before
 	d.require(moved <= len(partitions)*m.Replicas/2+1, check.BalanceRests, "%d replicas of %d partitions have moved", moved, len(partitions))
+	if slices.ContainsFunc(m.Members, ring.Member.Failing) { // replicas return only while all nodes are up
+		return
+	}
+	r.clearStores(check.BalanceRests)
+	hasReturned := func() bool {
+		return slices.EqualFunc(r.newestMap().Owners, goalWith(r.newestMap(), ring.Balance{}).Owners, ring.SameNodes)
+	}
+	d.require(r.eventually(returnTime+settleLimit, hasReturned), check.BalanceRelieves, "the replicas have not returned: %v", r.newestMap().Balance)
 }
 
 // store divides a percentage of the memory limit among partitions. It overwrites the keys of its earlier calls.

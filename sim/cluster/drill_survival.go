@@ -27,7 +27,6 @@ const (
 func (d *drill) losePredicted() {
 	r, chance := d.run, d.run.plan.Seed.Stream("predicted loss")
 	d.fillUnevenly(chance)
-	plans := r.countPlans()
 	for !d.ended && !r.over() {
 		view := status.View{Answers: r.collectStatus(r.running())}.WithMap(r.newestMap())
 		s := view.Survival()
@@ -40,7 +39,6 @@ func (d *drill) losePredicted() {
 		}
 		loss := losses[chance.IntN(len(losses))]
 		r.world.Note("losing " + directory.NodeNames(loss.Nodes) + ", with the predicted healing: " + loss.Healing)
-		*plans = 0
 		for _, id := range loss.Nodes {
 			r.world.Crash(actors.NodeID(id))
 		}
@@ -49,25 +47,9 @@ func (d *drill) losePredicted() {
 			return
 		}
 		d.sleep(r.plan.Elastic.Grace + rebuildTime)
-		// Each later plan starts from whichever moves have ended by then, so it may find capacity that status could not foresee.
-		// See [exempt.UnforeseenRoom].
-		hasFoundCapacity := loss.Healing == "no room" && r.isRebuilt() && *plans > 1
-		d.require(r.isRebuilt() == (loss.Healing == "complete") || hasFoundCapacity, check.StatusTrue,
+		d.require(r.isRebuilt() == (loss.Healing == "complete"), check.StatusTrue,
 			"status predicted %+v, but the owners are %d and the controller reports %v", loss, r.newestMap().Owners, r.monitor.waits)
 	}
-}
-
-// countPlans returns a counter of the maps in which balancing adds an exception for a replica.
-func (r *run) countPlans() *int {
-	plans := new(int)
-	r.world.Observe(sim.KindsOf(sim.Shown), func(e *sim.Event) {
-		c, isChange := e.Message.(MapChange)
-		isNew := func(x ring.Exception) bool { return !x.Leads() && !slices.Contains(c.Before.Balance.Exceptions, x) }
-		if isChange && slices.ContainsFunc(c.After.Balance.Exceptions, isNew) {
-			*plans++
-		}
-	})
-	return plans
 }
 
 // followBalancing predicts the healing again if balancing changes the placement during the grace period. A prediction is for one

@@ -611,11 +611,6 @@ var (
 		Reason: "The drill with a small node is skipped with tiny limits, with an automatic partition count, and before the drills of " +
 			"placement.",
 	})
-	UnforeseenRoom = simulator(Row{
-		Name: "unforeseen-room", Checks: "status-is-true", Placement: true,
-		Reason: "Healing may complete although status has predicted no room, if balancing has made several plans. This excuses an " +
-			"imprecision of the prediction.",
-	})
 	RepeatedPrediction = simulator(Row{
 		Name: "repeated-prediction", Checks: "status-is-true", Placement: true,
 		Reason: "The prediction of healing is repeated if balancing changes the placement during the grace period.",
