@@ -11,6 +11,8 @@ import (
 
 // failSync redirects the node's open logs to /dev/null, which accepts writes but fails to sync. It then writes a key.
 func failSync(t *testing.T, s *Server) {
+	c := servertest.Dial(t, s.RedisAddr()) // any other sync may end the node before the write
+	c.Expect("PING", "+PONG\r\n")
 	null := must(os.OpenFile(os.DevNull, os.O_WRONLY, 0))
 	defer null.Close()
 	for fd, path := range openFiles() {
@@ -18,7 +20,6 @@ func failSync(t *testing.T, s *Server) {
 			must(0, syscall.Dup3(int(null.Fd()), fd, syscall.O_CLOEXEC))
 		}
 	}
-	c := servertest.Dial(t, s.RedisAddr())
 	c.Send("SET", "k", "v")
 	if reply, _ := c.TryReceive(); string(reply.Text) == "OK" {
 		t.Fatal("a write that was not synced is acknowledged")
