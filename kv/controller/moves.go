@@ -141,8 +141,17 @@ func (r *round) mustCancel(g survey.Group, voters []ring.NodeID, move ring.Move)
 			r.moveFailed(n, late)
 			return true
 		}
+		if r.precedesBackoff(g.Partition, n) {
+			return true
+		}
 	}
 	return false
+}
+
+// precedesBackoff reports whether the move of the group p to n began before other moves to n failed, and might now find another node.
+func (r *round) precedesBackoff(p int, n *node) bool {
+	sinceFailure := r.now - (n.noReplicasUntil - r.config.Backoff)
+	return r.now < n.noReplicasUntil && r.copying[p] > sinceFailure && len(r.m.Members) > len(r.m.Holders(p))
 }
 
 // moveFailed counts a failure of n, once for all moves that fail together.
