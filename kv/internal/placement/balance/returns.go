@@ -29,6 +29,8 @@ type returns struct {
 	returned      []mark
 	doublings     int
 	undoneAt      time.Duration
+	// keptUntil is how long possibleSince outlasts the moves of the last returns, so that a partition's next return need not wait anew.
+	keptUntil time.Duration
 	// homes is the result of [homes] for the map with that epoch.
 	homes      [][]ring.NodeID
 	homesEpoch uint64
@@ -46,6 +48,9 @@ func (h *History) planReturns(now time.Duration, c Cluster) (changes []Change) {
 	plan := newReplicaPlan(c)
 	possible, before := plan.comfortable(plan.returnable(r.homes)), maps.Clone(r.possibleSince)
 	r.possibleSince = map[ring.NodeID]time.Duration{}
+	if now < r.keptUntil {
+		maps.Copy(r.possibleSince, before)
+	}
 	for _, m := range possible {
 		since, known := before[c.Nodes[m.to].ID]
 		if !known {
@@ -63,7 +68,7 @@ func (h *History) planReturns(now time.Duration, c Cluster) (changes []Change) {
 			continue
 		}
 		change.Reason = "its place on the ring has room again"
-		changes = append(changes, change)
+		changes, r.keptUntil = append(changes, change), now+loadIntervals*h.Interval
 		r.returned = append(r.returned, mark{ledger.Replica{Partition: m.partition, Node: change.To}, now + undoIntervals*h.Interval})
 	}
 	return changes
