@@ -110,3 +110,18 @@ func TestPredictionsFollowBalancing(t *testing.T) {
 		}
 	}
 }
+
+// Node 4 is being drained while node 3 is down. Without both, two nodes would remain for three replicas.
+func TestDeathWarnings(t *testing.T) {
+	v := zonedCluster{"----", 16, 3, 1, ring.MatchedDirectory}.ledView(t, ring.BalanceOn)
+	next, _ := directory.Apply(v.Map, directory.Command{Kind: directory.Drain, Nodes: []ring.NodeID{4}})
+	if warnings := v.WithMap(next).DeathWarnings(); len(warnings) > 0 {
+		t.Errorf("with all nodes up: %q", warnings)
+	}
+	next.Members[2].Down = true
+	delete(v.Answers, 3)
+	want := "without node 3, once the grace period is over, node 4 could not hand over all its replicas"
+	if warnings := v.WithMap(next).DeathWarnings(); !slices.Contains(warnings, want) {
+		t.Errorf("got %q, want %q", warnings, want)
+	}
+}
