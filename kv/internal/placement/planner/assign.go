@@ -9,8 +9,8 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Room is assigned for the placement at the end of all moves, and not in the order in which moves happen to begin or finish. So
-// every round arrives at the same assignment, and a prediction at the same result as the cluster.
+// Room is assigned for the placement at the end of all moves, and not in the order in which moves happen to begin or finish. So the
+// assignment seldom changes from one round to the next, and a prediction need not know that order.
 
 // A task is a group that has not reached the goal, with its part of an assignment.
 type task struct {
