@@ -110,11 +110,26 @@ func (p *partition) strideBytes(usualBytes int) int {
 	return min(window, p.actor.config.Scale.Bytes(maxFarBytes))
 }
 
+// piecesInFlight returns how many pieces of an upload may be unanswered. They follow each other without a pause, so they fill
+// the links with less than a pipeline's window. More pieces would only delay the short writes.
+func (p *partition) piecesInFlight(u *upload) int {
+	pieces := p.strideBytes(0)/p.actor.config.Scale.Bytes(uploadPieceBytes) + 1
+	unloaded := p.distance.unloaded()
+	if timeOnLinks := u.quickest - unloaded; timeOnLinks > 0 {
+		// Only half of queueTime is left for the queue, because the reply to another node waits in it again.
+		pieces = min(pieces, int((unloaded+queueTime/2)/timeOnLinks))
+	}
+	return max(pieces, uploadWindow)
+}
+
 // adaptWindow is called when a write that was sent once has been answered. It also records the latency.
 func (p *partition) adaptWindow(c *Call) {
 	a, f := p.actor, &p.flow
 	window, latency := p.window(), a.now-c.leftAt
 	p.distance.noteWrite(a.now, c.sentTo, latency, f.inUse)
+	if c.isPiece() {
+		c.whole.upload.notePiece(latency)
+	}
 	holdsBack := p.queues[awaitingWindow].count > 0
 	if !holdsBack && !c.isLong() {
 		return

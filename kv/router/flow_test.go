@@ -142,3 +142,37 @@ func TestARequestThatHasJustArrivedIsNotSentAgain(t *testing.T) {
 		}
 	}
 }
+
+// The link carries one piece after the other, and each reply takes one round trip more.
+func TestUploadFillsAFarLinkWithoutALongQueue(t *testing.T) {
+	const roundTrip = 300 * time.Millisecond
+	for _, pieceTime := range []time.Duration{10 * time.Millisecond, 60 * time.Millisecond, 260 * time.Millisecond} {
+		s := newLargeHarness(t)
+		s.actor.config.PieceBytes, s.actor.config.Silence = uploadPieceBytes, time.Minute
+		s.submit(put("k"))
+		s.pass(roundTrip)
+		s.apply(s.request())
+
+		type reply struct {
+			request sentRequest
+			due     time.Duration
+		}
+		var replies []reply
+		var linkFreeAt, longestQueue time.Duration
+		const pieces = 200
+		c, began := s.submit(longPut(pieces * uploadPieceBytes))[0], s.Time
+		for ; !done(c); replies = replies[1:] {
+			for _, q := range s.requests() {
+				longestQueue = max(longestQueue, linkFreeAt-s.Time)
+				linkFreeAt = max(linkFreeAt, s.Time) + pieceTime
+				replies = append(replies, reply{q, linkFreeAt + roundTrip})
+			}
+			s.pass(replies[0].due - s.Time)
+			s.apply(replies[0].request)
+		}
+		took, limit := s.Time-began, pieces*pieceTime*5/4+2*time.Second
+		if c.Err != nil || took > limit || longestQueue > queueTime*3/4 {
+			t.Errorf("at %v per piece, the upload took %v of %v, made writes wait for %v, and ended with %v", pieceTime, took, limit, longestQueue, c.Err)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/internal/budget"
@@ -140,9 +141,17 @@ type upload struct {
 	session    store.Session // without a serial
 	sent       int           // how many pieces were sent
 	open       []*Call       // pieces that are not answered
+	quickest   time.Duration // the lowest latency of a piece, or zero
 }
 
 func (u *upload) pieces() int { return (u.bytes + u.pieceBytes - 1) / u.pieceBytes }
+
+// notePiece records the latency of a piece that was sent once.
+func (u *upload) notePiece(latency time.Duration) {
+	if u.quickest == 0 || latency < u.quickest {
+		u.quickest = latency
+	}
+}
 
 // nextPiece returns the next bytes of the command. It copies them only if they lie in several segments.
 func (u *upload) nextPiece() (piece []byte) {
@@ -240,8 +249,8 @@ func (p *partition) endTurn(u *upload) {
 // continueUpload sends the next pieces, or the Join after the last.
 func (p *partition) continueUpload(c *Call) {
 	u := c.upload
-	window := max(uploadWindow, p.strideBytes(0)/p.actor.config.Scale.Bytes(uploadPieceBytes)+1)
-	for len(u.open) < window && u.sent < u.pieces() {
+	limit := p.piecesInFlight(u)
+	for len(u.open) < limit && u.sent < u.pieces() {
 		op := store.PieceOp(u.nextPiece(), c.prepared.level)
 		u.sent++
 		op.Grows, op.Refusal, op.Offset = c.prepared.grows, c.prepared.refusal, int64(c.prepared.memoryBytes)
