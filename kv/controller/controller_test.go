@@ -279,6 +279,27 @@ func TestStoppedReplicaIsReplaced(t *testing.T) {
 	}
 }
 
+func TestQuarantinedReplicaStaysWhileItsNodeMissesRounds(t *testing.T) {
+	w := newModel(t, "", "", "", "")
+	quarantined, answers := w.m.Owners[0][1], true
+	w.alter = func(s *wire.NodeStatus) {
+		if ring.NodeID(s.ID) != quarantined {
+			return
+		}
+		s.Replicas = slices.DeleteFunc(s.Replicas, func(r message.Status) bool { return r.Group == 1 })
+		s.Replicas = slices.Insert(s.Replicas, 0, message.Status{Group: 1, Stopped: "differs", Comparison: message.Comparison{Stage: message.Quarantined}})
+		if !answers {
+			s.Request += uint64(time.Hour) // the controller ignores an answer to no request
+		}
+	}
+	w.run(2 * grace)
+	answers = false
+	w.run(grace / 2)
+	if w.copies > 0 {
+		t.Errorf("it was replaced, and the owners are %v", w.m.Owners[0])
+	}
+}
+
 // An operator restarts a node to repair its stopped replica. The restart gets a full grace period before the replica is
 // replaced.
 func TestRestartAfterStoppedReplica(t *testing.T) {

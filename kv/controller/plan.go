@@ -47,7 +47,8 @@ func (r *round) stoppedForGrace(n *node) (groups []int) {
 	for p, since := range n.stopped { // any order: the result is used as a set
 		replica, _ := n.status.Replica(p)
 		isKept := replica.Comparison.Stage == message.Quarantined && r.m.HasGroup(p) && r.m.Owns(n.ID, p)
-		if r.now-since >= r.m.Settings.Grace && !isKept {
+		isStopped := replica.Stopped != "" // a missing answer does not show a quarantine either
+		if isStopped && r.now-since >= r.m.Settings.Grace && !isKept {
 			groups = append(groups, p)
 		}
 	}
