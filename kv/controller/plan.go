@@ -95,15 +95,16 @@ func (r *round) except(changes []balance.Change) {
 // balanceGrowth adds the exceptions that a higher partition count needs to the step that lets its keys move. The new replicas are
 // still empty then.
 func (r *round) balanceGrowth() {
-	if r.steps.Resize.Kind != directory.MoveKeys {
+	isGrowing := r.steps.Resize.Kind == directory.MoveKeys && r.m.Resize.Partitions > r.m.Span()
+	if !isGrowing || r.m.Balance.Mode != ring.BalanceOn {
 		return
 	}
 	count, sizes, ruled := r.m.Resize.Partitions, rules.NewInputs(r.state.Survey, r.state.Ledger, r.goal).Sizes, map[int]uint64{}
 	for rule := range r.steps.Resize.Rules.All() {
 		ruled[ring.Partition(rule.Slot, count)] += sizes[rule.Prefix].Bytes
 	}
-	if goal, ok := balance.Grown(r.state.Survey, r.state.Ledger, count, ruled); ok {
-		r.steps.Balance = &goal.Balance
+	if grown, _, err := balance.Grown(r.state.Survey, r.state.Ledger, count, ruled); err == nil {
+		r.steps.Balance = &grown.Balance
 	}
 }
 

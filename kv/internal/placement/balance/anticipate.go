@@ -9,14 +9,11 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Grown returns the target placement that a cluster should have while it grows to count partitions, with the exceptions that smaller
-// nodes will need. The argument ruled holds the bytes that rules will put in each partition, and the other keys are spread evenly.
-// It reports false if balancing is off, or if there is no such placement.
-func Grown(s survey.Survey, l ledger.Ledger, count int, ruled map[int]uint64) (ring.Map, bool) {
-	m := s.Map
-	if m.Balance.Mode != ring.BalanceOn || count <= m.Span() {
-		return m, false
-	}
+// Grown returns the map and the target placement of a cluster that has grown to count partitions. The new groups have no owners in that
+// map. With balancing, both have the exceptions that smaller nodes will need. The argument ruled holds the bytes that rules will put in
+// each partition, and the other keys are spread evenly.
+func Grown(s survey.Survey, l ledger.Ledger, count int, ruled map[int]uint64) (m, goal ring.Map, err error) {
+	m = s.Map
 	present := NewCluster(s, l, m)
 	var even ledger.Weight
 	for _, p := range present.Partitions {
@@ -29,19 +26,20 @@ func Grown(s survey.Survey, l ledger.Ledger, count int, ruled map[int]uint64) (r
 	m.Layout, m.Resize = ring.Layout{Count: count}, ring.Resize{}
 	m.Owners = slices.Concat(m.Owners, make([][]ring.NodeID, max(count-len(m.Owners), 0)))
 	// The other exceptions keep large replicas off small nodes until their keys have been spread.
-	m.Balance.Exceptions = slices.DeleteFunc(slices.Clone(m.Balance.Exceptions), func(e ring.Exception) bool { return e.Manual || e.Leads() })
-	goal, err := directory.Goal(m)
+	lapses := func(e ring.Exception) bool { return e.Manual || e.Leads() || m.Balance.Mode != ring.BalanceOn }
+	m.Balance.Exceptions = slices.DeleteFunc(slices.Clone(m.Balance.Exceptions), lapses)
+	goal, err = directory.Goal(m)
 	if err != nil {
-		return m, false
+		return m, goal, err
 	}
-	_, goal = replan(m, goal, func(m, goal ring.Map) Cluster {
+	m, goal = replan(m, goal, func(m, goal ring.Map) Cluster {
 		c := Cluster{Map: m, Nodes: present.Nodes, Allowance: present.Allowance}
 		for p, owners := range goal.Owners[:count] {
 			c.Partitions = append(c.Partitions, Partition{Owners: owners, Weight: l.Weigh(even.Memory+ruled[p], even.Evictable)})
 		}
 		return c
 	})
-	return goal, true
+	return m, goal, nil
 }
 
 // Anticipate returns the balance that a cluster needs once a change of the rules has given the partitions these sizes. The replicas can

@@ -141,6 +141,16 @@ func (l Ledger) After(m ring.Map) Ledger {
 	return next
 }
 
+// Spread returns the ledger of so many groups, after the keys have been spread evenly over the first count of them. [Ledger.After] then
+// gives the nodes their loads.
+func (l Ledger) Spread(count, groups int) Ledger {
+	l.Partitions = make([]Weight, groups)
+	for p := range count {
+		l.Partitions[p] = l.total.Times(1, uint64(count))
+	}
+	return l
+}
+
 // Report returns a node's status with the sizes and states of this ledger.
 func (l Ledger) Report(id ring.NodeID, s wire.NodeStatus) wire.NodeStatus {
 	n := l.Limits[id]

@@ -82,7 +82,8 @@ func (w *model) failf(format string, args ...any) {
 }
 
 func (w *model) adopt(m ring.Map) {
-	if !slices.Equal(m.Members, w.m.Members) || !slices.Equal(m.Balance.Exceptions, w.m.Balance.Exceptions) || w.noGoal != nil {
+	isResized := m.Resize != w.m.Resize || len(m.Owners) != len(w.m.Owners)
+	if !slices.Equal(m.Members, w.m.Members) || !slices.Equal(m.Balance.Exceptions, w.m.Balance.Exceptions) || isResized || w.noGoal != nil {
 		w.goal, w.noGoal = directory.Goal(m)
 	}
 	w.m = m

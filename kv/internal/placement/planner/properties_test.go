@@ -16,13 +16,16 @@ import (
 
 var historiesFlag = flag.Uint64("histories", 2000, "number of seeded histories; a twentieth of them runs under -short")
 
+func historyCount() uint64 {
+	if testing.Short() {
+		return *historiesFlag / 20
+	}
+	return *historiesFlag
+}
+
 // TestHistories checks the planner's priorities whenever a cluster has come to rest after a random event.
 func TestHistories(t *testing.T) {
-	count := *historiesFlag
-	if testing.Short() {
-		count /= 20
-	}
-	for seed := range count {
+	for seed := range historyCount() {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			w := drawCluster(t, seed)

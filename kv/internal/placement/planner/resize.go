@@ -15,10 +15,10 @@ import (
 // unless its data grows. Each new partition also gets a copy of the function libraries.
 func (s State) ResizeShortages(count int) (list []Shortage) {
 	m, total, libraries := s.Map, s.Ledger.Total(), s.LibraryBytes()
-	before, after := sharesOf(m, m.Partitions()), sharesOf(m, count)
+	before, after := shares(holdersOf(m, m.Partitions()), m.Partitions()), shares(holdersOf(m, count), count)
 	allowance := ledger.ForOptional
 	if count > m.Partitions() {
-		s.lowerToPlacedShares(after, count)
+		after = shares(s.predictGrowth(count), count)
 		isFilled := func(n ring.Member) bool {
 			return s.Ledger.Limits[n.ID].MemoryFill(s.Ledger.Present(n.ID)) > ledger.Optional.Fill()
 		}
@@ -92,22 +92,22 @@ func (s State) LibraryBytes() (bytes uint64) {
 	return bytes
 }
 
-// sharesOf returns the fraction of all keys that each node holds with count partitions. Existing groups stay where they are, and
-// missing groups go to the active members that are up.
-func sharesOf(m ring.Map, count int) map[ring.NodeID]float64 {
-	var groups [][]ring.NodeID
+// holdersOf returns the nodes of count partitions. Existing groups stay where they are, and missing groups go to the active members
+// that are up. With too few of those, the missing groups are left out, because the change waits anyway.
+func holdersOf(m ring.Map, count int) (groups [][]ring.NodeID) {
 	for p := range min(count, len(m.Owners)) {
 		groups = append(groups, m.Holders(p))
 	}
 	if count > len(m.Owners) {
-		added, _ := directory.NewGroups(m, count, upMembers(m)) // with too few nodes, the change waits anyway
+		added, _ := directory.NewGroups(m, count, upMembers(m))
 		for _, g := range added {
 			groups = append(groups, g.To)
 		}
 	}
-	return shares(groups, count)
+	return groups
 }
 
+// shares returns the fraction of all keys that each node holds, if some groups are count partitions.
 func shares(groups [][]ring.NodeID, count int) map[ring.NodeID]float64 {
 	shares := map[ring.NodeID]float64{}
 	for _, id := range slices.Concat(groups...) {
@@ -119,20 +119,18 @@ func shares(groups [][]ring.NodeID, count int) map[ring.NodeID]float64 {
 	return shares
 }
 
-// lowerToPlacedShares lowers the shares of the nodes that hold less in the goal for count partitions, because the existing groups
-// move there while the keys move.
-func (s State) lowerToPlacedShares(after map[ring.NodeID]float64, count int) {
-	owners, err := ring.Place(ring.Config{Members: upMembers(s.Map), Partitions: count, Replicas: s.Map.Replicas})
-	if err != nil { // too few members are up
-		return
+// predictGrowth returns the owners of count partitions once the keys have been spread, and the planner's moves have come to rest. The
+// goal gets its exceptions before the keys move, and does not change while they do.
+func (s State) predictGrowth(count int) [][]ring.NodeID {
+	holders := holdersOf(s.Map, count)
+	m, goal, err := balance.Grown(s.Survey, s.Ledger, count, nil)
+	if err != nil || len(holders) < count {
+		return holders
 	}
-	if goal, ok := balance.Grown(s.Survey, s.Ledger, count, nil); ok && len(goal.Balance.Exceptions) > 0 {
-		owners = goal.Owners[:count]
-	}
-	placed := shares(owners, count)
-	for id := range after { // any order: the nodes are independent
-		after[id] = min(after[id], placed[id])
-	}
+	copy(m.Owners[len(s.Map.Owners):], holders[min(len(s.Map.Owners), count):])
+	s.Map, s.Goal, s.Ledger = m, goal, s.Ledger.Spread(count, len(m.Owners))
+	rest, _ := predict(s, 0)
+	return rest.Map.Owners[:count]
 }
 
 func upMembers(m ring.Map) []ring.Member {
