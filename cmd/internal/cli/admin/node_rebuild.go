@@ -18,10 +18,36 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
+// repairFlags are the flags of the subcommands that repair replicas, whose argument is one node.
+type repairFlags struct {
+	replicaFlags
+	only   []string
+	dryRun bool
+}
+
+func (f *repairFlags) add(cmd *cobra.Command, partitionHelp, dryRunHelp string) {
+	f.replicaFlags.add(cmd)
+	cmd.Flags().StringArrayVar(&f.only, "partition", nil, partitionHelp)
+	cmd.Flags().BoolVar(&f.dryRun, "dry-run", false, dryRunHelp)
+}
+
+// runOnNode checks the command line, connects to the cluster, and calls repair with the named node and partitions.
+func (f *repairFlags) runOnNode(cmd *cobra.Command, args []string, repair func(replicaRun, status.View, ring.NodeID, []int) error) error {
+	partitions, err := parsePartitions(f.only)
+	if err := cmp.Or(checkNodeNames(args), err); err != nil {
+		return cli.Usage(err)
+	}
+	return f.run(cmd, func(r replicaRun, v status.View) error {
+		ids, err := resolveNodes(v.Map, args)
+		if err != nil {
+			return err
+		}
+		return repair(r, v, ids[0], partitions)
+	})
+}
+
 func newNodeRebuild() *cobra.Command {
-	var f replicaFlags
-	var only []string
-	var dryRun bool
+	var f repairFlags
 	cmd := &cobra.Command{
 		Use:   "rebuild NODE",
 		Short: "Replace a node's stopped replicas with copies from the other nodes",
@@ -35,26 +61,16 @@ never deletes a running replica.`,
   understudy node rebuild 3 --partition 5`,
 		Args: cli.Exactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			partitions, err := parsePartitions(only)
-			if err := cmp.Or(checkNodeNames(args), err); err != nil {
-				return cli.Usage(err)
-			}
-			return f.run(cmd, func(r replicaRun, v status.View) error {
-				ids, err := resolveNodes(v.Map, args)
-				if err != nil {
-					return err
-				}
-				stopped, err := chooseRebuilds(v, ids[0], partitions)
+			return f.runOnNode(cmd, args, func(r replicaRun, v status.View, node ring.NodeID, partitions []int) error {
+				stopped, err := chooseRebuilds(v, node, partitions)
 				if err != nil {
 					return fmt.Errorf("%w. Nothing was changed", err)
 				}
-				return r.rebuildAndReport(cmd.Context(), rebuildResult{Node: ids[0], Rebuilt: stopped, DryRun: dryRun})
+				return r.rebuildAndReport(cmd.Context(), rebuildResult{Node: node, Rebuilt: stopped, DryRun: f.dryRun})
 			})
 		},
 	}
-	f.add(cmd)
-	cmd.Flags().StringArrayVar(&only, "partition", nil, "`partitions` to rebuild, such as 5 or 0-3,7 (default: all that have stopped)")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would happen without changing anything")
+	f.add(cmd, "`partitions` to rebuild, such as 5 or 0-3,7 (default: all that have stopped)", "show what would happen without changing anything")
 	return cmd
 }
 

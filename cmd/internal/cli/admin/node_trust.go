@@ -20,9 +20,7 @@ import (
 )
 
 func newNodeTrust() *cobra.Command {
-	var f replicaFlags
-	var only []string
-	var dryRun bool
+	var f repairFlags
 	cmd := &cobra.Command{
 		Use:   "trust NODE --partition PARTITIONS",
 		Short: "Replace the replicas that differ from a node's replica with copies of it",
@@ -36,28 +34,18 @@ three replicas. It is safe to interrupt or repeat the command.`,
   understudy node trust 3 --partition 5`,
 		Args: cli.Exactly(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			partitions, err := parsePartitions(only)
-			if err := cmp.Or(checkNodeNames(args), err); err != nil {
-				return cli.Usage(err)
-			}
-			if len(partitions) == 0 {
+			if len(f.only) == 0 {
 				return cli.Usage(errors.New("name the partitions with --partition: 'understudy compare' lists those that differ"))
 			}
-			return f.run(cmd, func(r replicaRun, v status.View) error {
-				ids, err := resolveNodes(v.Map, args)
-				if err != nil {
-					return err
-				}
-				if err := checkTrustable(v, ids[0], partitions); err != nil {
+			return f.runOnNode(cmd, args, func(r replicaRun, v status.View, node ring.NodeID, partitions []int) error {
+				if err := checkTrustable(v, node, partitions); err != nil {
 					return fmt.Errorf("%w. Nothing was changed", err)
 				}
-				return r.trustAndReport(cmd.Context(), trustResult{Node: ids[0], Rebuilt: []rebuiltReplica{}, DryRun: dryRun}, partitions)
+				return r.trustAndReport(cmd.Context(), trustResult{Node: node, Rebuilt: []rebuiltReplica{}, DryRun: f.dryRun}, partitions)
 			})
 		},
 	}
-	f.add(cmd)
-	cmd.Flags().StringArrayVar(&only, "partition", nil, "`partitions` whose replica on the node is right, such as 5 or 0-3,7")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "compare, and show what would happen without changing anything")
+	f.add(cmd, "`partitions` whose replica on the node is right, such as 5 or 0-3,7", "compare, and show what would happen without changing anything")
 	return cmd
 }
 
