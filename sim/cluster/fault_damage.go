@@ -5,12 +5,15 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+	"strconv"
 	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/eviction"
 	"github.com/understudy-kv/understudy/kv/router"
+	"github.com/understudy-kv/understudy/kv/scope"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
@@ -39,6 +42,9 @@ type stateKind struct {
 	create func(*drill) []byte
 }
 
+// stateKinds has the state whose damage stays hidden throughout a drill. Locks, pending steps, staged pieces, scans and the
+// clock change too soon. Replies, events or routing would show damage to the master epoch, notifications and the layout. The
+// model test of the store requires that the digest covers all of these.
 var stateKinds = []stateKind{
 	{"a string", putting("damaged", damagedText)},
 	{"a long string", putting("damaged", strings.Repeat(".", 70_000)+damagedText)},
@@ -55,14 +61,70 @@ var stateKinds = []stateKind{
 	{"a score", running(binary.BigEndian.AppendUint64(nil, math.Float64bits(damagedScore)), "ZADD $damaged 1234.56789 m")},
 	{"a stream entry", running([]byte(damagedText), "XADD $damaged 1-1 f "+damagedText)},
 	{"a consumer group", running([]byte(damagedText), "XGROUP CREATE $damaged "+damagedText+" 0 MKSTREAM")},
+	{"a pending entry", running([]byte(damagedText), "XADD $damaged 1-1 f v", "XGROUP CREATE $damaged g 0",
+		"XREADGROUP GROUP g "+damagedText+" STREAMS $damaged >")},
+	{"another database", func(d *drill) []byte {
+		d.do(store.Op{Kind: store.Put, DB: store.Databases - 1, Key: d.key("damaged"), Value: []byte(damagedText)})
+		return []byte(damagedText)
+	}},
+	{"a removal", running([]byte(damagedText), "SADD $"+damagedText+" m", "DEL $"+damagedText)},
+	{"an unconfirmed element", (*drill).keepUnconfirmed},
+	{"a session", (*drill).openIdleSession},
+	{"a script's time", func(d *drill) []byte {
+		reply := d.do(evalOp("local t = redis.call('time') redis.call('del', KEYS[1]) return t[1] * 1e6 + t[2]", string(d.key("damaged"))))
+		micros, _ := strconv.ParseUint(numbers(reply...), 10, 64)
+		return binary.AppendUvarint([]byte{2, 0}, micros)[:7] // the section, the item and the low bits
+	}},
+	{"a function library", everywhere(store.Op{
+		Kind: store.ChangeLibraries, Limit: 1, // FUNCTION LOAD
+		Value: []byte("#!lua name=damaged\nredis.register_function('damaged', function() return '" + damagedText + "' end)"),
+	})},
 	{"a script", func(d *drill) []byte {
 		d.do(evalOp("return redis.call('del', KEYS[1]) -- "+damagedText, string(d.key("damaged"))))
 		return []byte(damagedText)
 	}},
-	{"a setting", func(d *drill) []byte {
-		d.run.insist(check.Progress, router.Everywhere, store.SetEvictionOp(eviction.Setting{Prefixes: []string{damagedText}}, eviction.AllParts), store.OK)
+	{"the setting of eviction", everywhere(store.SetEvictionOp(eviction.Setting{Prefixes: []string{damagedText}}, eviction.AllParts))},
+	{"the setting of redelivery", everywhere(store.SetRedeliveryOp(store.Redelivery{Scope: scope.Scope{Prefixes: []string{damagedText}}}, scope.AllParts))},
+}
+
+func everywhere(op store.Op) func(*drill) []byte {
+	return func(d *drill) []byte {
+		d.run.insist(check.Progress, router.Everywhere, op, store.OK)
 		return []byte(damagedText)
-	}},
+	}
+}
+
+// keepUnconfirmed pops an element, and keeps it from returning to its list until the drill ends.
+func (d *drill) keepUnconfirmed() []byte {
+	everywhere(store.SetRedeliveryOp(store.Redelivery{On: true}, scope.AllParts))(d)
+	d.do(d.op("RPUSH $damaged " + damagedText))
+	pop := d.op("LPOP $damaged")
+	pop.Redeliver = true
+	receipt, isKept := d.do(pop)[0].Receipt(&pop)
+	d.require(isKept, check.JobsKept, "a pop has no receipt")
+	d.cleanup = append(d.cleanup, func() { isKept = false })
+	var renew func()
+	renew = func() {
+		if isKept {
+			d.submit(d.run.clients[1], d.newRequest(store.ReplyMoving.Op(receipt)))
+			d.run.world.After(store.ConfirmationTime/4, renew)
+		}
+	}
+	renew()
+	return []byte(damagedText)
+}
+
+// openIdleSession begins a write session that is never used again, and returns its ID.
+func (d *drill) openIdleSession() []byte {
+	id, first := []byte("session1"), d.newRequest(store.Op{Kind: store.Delete, Key: d.key("damaged")})
+	d.submit(d.run.clients[0], first)
+	d.await(first)
+	command := store.Command{Session: store.Session{ID: binary.LittleEndian.Uint64(id), Born: first.Stamp, Serial: 1}, Ops: first.Ops}
+	d.run.eventually(healLimit, func() bool {
+		response, _ := d.call(peerOf(d.leader(), d.partition), message.Request{Body: command.AppendTo(nil)}).(message.Response)
+		return response.Outcome == message.Done
+	})
+	return id
 }
 
 func putting(key, value string) func(*drill) []byte {
