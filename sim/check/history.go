@@ -33,7 +33,7 @@ type History struct {
 	Partitions int
 	// KeysMove says that the partition count may change.
 	KeysMove bool
-	// ExactWatches says that the stores remember all removals, so a watch of an absent key in database 0 fails only after a write.
+	// ExactWatches says that the stores remember all removals, so a watch of an absent key fails only after a write or a swap.
 	ExactWatches bool
 	// Exemptions, unless nil, records what the check has excused.
 	Exemptions *exempt.Tally
@@ -79,6 +79,7 @@ type call struct {
 	keys      []string // all keys of the domain, sorted, if the domain may have several
 	during    span     // an interval that contains the store's clock when the call ran
 
+	followsSwap  bool   // see [History.maySwapAfterWatch]
 	keptVersions []bool // for each operation; see [History.markKeptVersions]
 }
 
@@ -128,6 +129,7 @@ func (p *Process) MayRunInRound() { p.open.inRound = true }
 // Answer notes that the running call was answered, with a result for each operation.
 func (p *Process) Answer(now time.Duration, results ...store.Result) {
 	p.open.returned, p.open.results = p.history.tick(now), results
+	p.open.followsSwap = slices.ContainsFunc(p.open.ops, p.history.maySwapAfterWatch)
 	for i, result := range results[:min(len(results), len(p.open.ops))] { // the search also tries orders that it rejects
 		p.history.Exemptions.Excuses(exempt.UnsureWatch, result.Code == store.Mismatch && p.open.mayBeUnsure(&p.open.ops[i]))
 	}
@@ -145,6 +147,22 @@ func (p *Process) WatchedInexactly(stamp uint64) {
 
 func (h *History) wasWatchedInexactly(op store.Op) bool {
 	return op.Kind == store.Require && op.Since != 0 && op.Since <= h.unsureUpTo
+}
+
+// maySwapAfterWatch reports whether an operation requires an absent key, and a swap of databases may have run since its WATCH.
+// A key that moves also meets the earlier swaps of its new partition, whose stamps may be ahead.
+func (h *History) maySwapAfterWatch(op store.Op) bool {
+	if op.Kind != store.Require || op.Since == 0 || op.Version != 0 || op.DB == 0 {
+		return false
+	}
+	var watched int64
+	if i := slices.IndexFunc(h.calls, func(c *call) bool { return c.watchedAt == op.Since }); i >= 0 && !h.KeysMove {
+		watched = h.calls[i].called
+	}
+	isSwap := func(op store.Op) bool { return op.Kind == store.Swap }
+	return slices.ContainsFunc(h.calls, func(c *call) bool {
+		return !c.failed && (!c.answered() || c.returned > watched) && slices.ContainsFunc(c.ops, isSwap)
+	})
 }
 
 // Fail records that the running call had no effect and never will. If it does take effect, no order will explain a read

@@ -261,3 +261,34 @@ func TestPipelineKeepsOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyALaterSwapExcusesAnUnsureWatch(t *testing.T) {
+	const stamp = 7
+	db, key := check.Databases[1], []byte("a")
+	for steps, want := range map[string]check.Verdict{ // any order: the iterations are independent
+		"watch exec":      check.Violated,
+		"swap watch exec": check.Violated,
+		"watch swap exec": check.Pass,
+	} {
+		h := &check.History{Partitions: 1, ExactWatches: true}
+		p := h.NewProcess()
+		for i, step := range strings.Fields(steps) {
+			now := time.Duration(i+1) * time.Second
+			switch step {
+			case "watch":
+				p.Invoke(now, store.Op{Kind: store.Get, DB: db, Key: key})
+				p.Watched(stamp)
+				p.Answer(now, store.Result{Code: store.Absent})
+			case "swap":
+				p.Invoke(now, store.Op{Kind: store.Swap, DB: db, OtherDB: check.Databases[2]})
+				p.Answer(now, store.Result{Code: store.OK})
+			case "exec":
+				p.Invoke(now, store.Op{Kind: store.Begin, Key: key}, store.Op{Kind: store.Require, DB: db, Key: key, Since: stamp})
+				p.Answer(now, store.Result{Code: store.Aborted}, store.Result{Code: store.Mismatch})
+			}
+		}
+		if got := h.Check(time.Minute).Verdict; got != want {
+			t.Errorf("%s: got %v, want %v", steps, got, want)
+		}
+	}
+}

@@ -182,7 +182,7 @@ func (c *call) mayAbort(changed int) bool {
 
 // mayBeUnsure reports whether an operation requires that a key has stayed absent, and the store may not know that.
 func (c *call) mayBeUnsure(op *store.Op) bool {
-	return op.Version == 0 && op.Since != 0 && (!c.exact || op.DB != 0)
+	return op.Version == 0 && op.Since != 0 && (!c.exact || (op.DB != 0 && c.followsSwap))
 }
 
 // mayBeRefusal reports whether a result may be a refusal because of a limit that the run has. A nil result is unknown.

@@ -134,11 +134,7 @@ func (d *drill) returnBacklog() {
 	d.do(pop)
 	d.expectPaced(func() { d.sleep(returnLimit) })
 	returned := numbers(d.do(d.op("LLEN $a"))...)
-	if all := fmt.Sprint(backlogRemovals); returned != all {
-		isComplete := func() bool { return d.ended || numbers(d.do(d.op("LLEN $a"))...) == all }
-		d.require(d.run.eventually(healLimit, isComplete), check.JobsKept, "the queue has %s of %d unconfirmed jobs", returned, backlogRemovals)
-		d.expect(false, check.JobsKept, "%s of %d jobs have returned in time", returned, backlogRemovals)
-	}
+	d.require(returned == fmt.Sprint(backlogRemovals), check.JobsKept, "%s of %d jobs have returned in time", returned, backlogRemovals)
 	d.do(store.Op{Kind: store.Delete, Key: d.key("a")})
 }
 
@@ -148,5 +144,5 @@ func (d *drill) expectPaced(during func()) {
 	w := &d.run.monitor.background
 	w.most = 0
 	during()
-	d.expect(w.most <= allowed, check.BackgroundBounded, "one entry did the work of %d removals; the limit is %d", w.most, allowed)
+	d.require(w.most <= allowed, check.BackgroundBounded, "one entry did the work of %d removals; the limit is %d", w.most, allowed)
 }

@@ -121,7 +121,7 @@ func (d *drill) pushInSlices() {
 		}
 		return push.done
 	}, healLimit)
-	d.expect(!d.holds("a"), check.PushesWait, "a push that ran in slices was answered before the waiter took its element")
+	d.require(!d.holds("a"), check.PushesWait, "a push that ran in slices was answered before the waiter took its element")
 	d.expectInOrder(promptly, waiter)
 }
 

@@ -38,8 +38,7 @@ func (r *run) checkJournals() {
 // checkJournal checks how much the journal of a server has grown, and what it cannot drop.
 func (r *run) checkJournal(n actors.NodeID) {
 	generation := r.settings().GenerationBytes
-	live, withoutLargest := r.liveBytes(check.Node(n))
-	if limit := maxLiveGenerations * generation; live > limit && !r.excuses(exempt.LargestEntry, withoutLargest <= limit) {
+	if live := r.liveBytes(check.Node(n)); live > maxLiveGenerations*generation {
 		r.failf(check.JournalsCompacted, "node %v has %d bytes of entries that no snapshot covers; the journal generation size is %d",
 			n, live, generation)
 	}
@@ -78,19 +77,15 @@ func (r *run) keepsEntriesForArchive(n actors.NodeID) bool {
 }
 
 // liveBytes returns the size of the entries in a server's journal that no snapshot covers. A group may keep as many
-// bytes as its snapshot has. The second result leaves out the largest entry of each group.
-func (r *run) liveBytes(n check.Node) (bytes, withoutLargest int) {
+// bytes as its snapshot has.
+func (r *run) liveBytes(n check.Node) (bytes int) {
 	for p := range r.groups() {
 		f := r.monitor.consensus.Replica(groupAt(p), n)
-		largest := 0
-		for i := f.Snapshot + 1; i <= f.Last; i++ {
-			largest = max(largest, r.monitor.consensus.LogBytes(groupAt(p), i, i))
-		}
 		logBytes := r.monitor.consensus.LogBytes(groupAt(p), f.Snapshot+1, f.Last)
 		excess := logBytes - r.snapshotBytes(actors.NodeID(n), groupAt(p), raft.Index(f.Snapshot))
-		bytes, withoutLargest = bytes+max(excess, 0), withoutLargest+max(excess-largest, 0)
+		bytes += max(excess, 0)
 	}
-	return bytes, withoutLargest
+	return bytes
 }
 
 // growth returns how many bytes of a generation were copied from the previous generation, and how many were appended

@@ -119,6 +119,7 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	case m.group != check.DirectoryGroup:
 		m.monitor.contract.EntryApplied(m.group, e, result)
 		m.checkBackgroundWork(e, result, first)
+		m.monitor.shortages.applied(m, first)
 		if first {
 			m.monitor.rounds.EntryCommitted(m.group, e, result)
 			m.monitor.recordUpload(m.group, e)

@@ -11,7 +11,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/exempt"
 	"github.com/understudy-kv/understudy/sim/plan"
@@ -25,9 +24,7 @@ type drill struct {
 	name      string
 	tag       string // the hash tag of its keys
 	partition int
-	term      raft.Term // the partition's term; a new term voids the drill
-	stalled   bool      // a sync was slow, which also voids the drill
-	ended     bool      // a violation or a failed call has ended the drill
+	ended     bool // a violation or a failed call has ended the drill
 	cleanup   []func()
 }
 
@@ -41,7 +38,7 @@ const (
 	// promptly is the time limit for something that must happen at once. It is longer than a few writes take in a
 	// cluster that runs drills, and shorter than the cluster's timeouts.
 	promptly = 350 * time.Millisecond
-	// slowSync is how long a sync may take during a drill.
+	// slowSync is longer than all but the rare long syncs of a cluster that runs drills.
 	slowSync = 50 * time.Millisecond
 )
 
@@ -76,27 +73,14 @@ func (r *run) regular() bool {
 func (r *run) play(steps []step) {
 	r.excuses(exempt.SteadyDrill, r.plan.Network.Tail > 0)
 	r.endOutliers()
-	var d *drill
-	syncing := map[actors.NodeID][]time.Duration{}
-	r.world.Observe(sim.KindsOf(sim.SyncAsked, sim.SyncDone, sim.Restarted), func(e *sim.Event) {
-		switch asked := syncing[e.Node]; {
-		case e.Kind == sim.Restarted:
-			delete(syncing, e.Node)
-		case e.Kind == sim.SyncAsked:
-			syncing[e.Node] = append(asked, e.At)
-		case len(asked) > 0:
-			d.stalled, syncing[e.Node] = d.stalled || e.At-asked[0] > slowSync, asked[1:]
-		}
-	})
 	for _, next := range steps {
-		d = &drill{run: r, name: next.name, tag: "{" + strings.ReplaceAll(next.name, " ", "-") + "}"}
+		d := &drill{run: r, name: next.name, tag: "{" + strings.ReplaceAll(next.name, " ", "-") + "}"}
 		d.partition = r.locate([]byte(d.tag))
 		r.checkConvergence()
 		if r.over() || len(r.violations) > 0 {
 			return
 		}
 		d.write()
-		d.term = r.monitor.consensus.NewestTerm(d.group())
 		next.play(d)
 		for _, undo := range slices.Backward(d.cleanup) {
 			undo()
@@ -120,27 +104,18 @@ func (d *drill) followers() (nodes []actors.NodeID) {
 
 func (d *drill) sleep(duration time.Duration) { d.run.world.RunUntil(d.run.over, max(duration, 0)) }
 
-// expect ends the drill unless ok is true. It also reports a violation, unless an election or a slow sync has voided
-// the drill. Use [drill.require] for a lost write, a doubled write or a stale read, which nothing voids.
-func (d *drill) expect(ok bool, rule, format string, args ...any) {
-	if ok || d.ended {
-		return
-	}
-	d.ended = true
-	d.sleep(promptly) // a slow sync may be in progress
-	elected := d.run.monitor.consensus.NewestTerm(d.group()) != d.term
-	if !d.run.over() && !d.run.excuses(exempt.ElectionInDrill, elected) && !d.run.excuses(exempt.SlowSyncInDrill, d.stalled) {
+// require ends the drill and reports a violation, unless ok is true. It returns ok.
+func (d *drill) require(ok bool, rule, format string, args ...any) bool {
+	if !ok && !d.ended && !d.run.over() {
+		d.ended = true
 		d.run.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
 	}
+	return ok
 }
 
-// expectWithin is [drill.expect] for something that must happen within a limit. An election or a slow sync may only delay it.
+// expectWithin requires that something happens within a limit.
 func (d *drill) expectWithin(limit time.Duration, happened func() bool, rule, missing string) {
-	if d.ended || happened() || (limit > 0 && d.run.waitFor(happened, limit)) {
-		return
-	}
-	d.require(d.run.waitFor(happened, healLimit), rule, "%s within %v", missing, limit+healLimit)
-	d.expect(false, rule, "%s within %v", missing, limit)
+	d.require(d.ended || happened() || (limit > 0 && d.run.waitFor(happened, limit)), rule, "%s within %v", missing, limit)
 }
 
 // op parses a Redis command into an operation. A word that begins with $ is a key of the drill.
@@ -187,10 +162,7 @@ func (d *drill) await(q *request) []store.Result {
 	if q.done && outcomeUnknown(&q.Call) && d.run.excuses(exempt.SessionAtClockJump, d.hasWrongMajority()) {
 		d.ended = true
 	}
-	if q.Timeout >= healLimit { // long enough for any election
-		d.require(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
-	}
-	d.expect(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
+	d.require(q.done && q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	if len(q.Results) == 0 {
 		return make([]store.Result, len(q.Ops))
 	}
@@ -235,5 +207,4 @@ func (d *drill) changeLeader(to actors.NodeID) {
 		})
 	}
 	d.run.waitFor(func() bool { return d.leader() != old }, healLimit)
-	d.term = d.run.monitor.consensus.NewestTerm(d.group())
 }

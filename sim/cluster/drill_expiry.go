@@ -52,7 +52,7 @@ func (d *drill) putExpiring(keys int, ttl time.Duration) {
 	}
 	for some := range slices.Chunk(ops, perCommand) {
 		for _, r := range d.do(some...) {
-			d.expect(r.Code == store.OK, check.Progress, "storing %d keys was refused: %v", keys, r.Code)
+			d.require(r.Code == store.OK, check.Progress, "storing %d keys was refused: %v", keys, r.Code)
 		}
 	}
 	d.cleanup = append(d.cleanup, func() { d.do(store.Op{Kind: store.Delete, Key: d.key("0")}) })
@@ -140,23 +140,23 @@ func (d *drill) expireIdly() {
 	first := d.run.peek(d.partition, store.Op{Kind: store.Exists, Key: d.key("0")})
 	isLost := first.Code == store.OK && first.Number == 0 && d.run.world.Now() < began+ttl
 	d.require(!isLost, check.ExpiryOnTime, "a key with a TTL of %v is gone after %v", ttl, d.run.world.Now()-began)
-	d.expect(d.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",
+	d.require(d.stored() == before+int64(keys), check.ExpiryOnTime, "keys were removed before they expired: %d of %d remain after %v",
 		d.stored()-before, keys, d.run.world.Now()-began)
 	d.sleep(due + expiryLag + promptly - d.run.world.Now())
-	d.expect(d.stored() == before, check.ExpiredRemoved, "the store still holds %d of the keys %v after they expired", d.stored()-before, expiryLag+promptly)
+	d.require(d.stored() == before, check.ExpiredRemoved, "the store still holds %d of the keys %v after they expired", d.stored()-before, expiryLag+promptly)
 	entries = d.run.monitor.consensus.Committed(d.group()) - entries
 	allowed := 4
 	if d.run.allPartitionsHave(store.PacingLevel) {
 		const keysPerEntry, otherEntries = 256, 3
 		allowed = max(allowed, keys/keysPerEntry+otherEntries)
 	}
-	d.expect(int(entries) <= allowed, check.ExpiredRemoved, "it took %d log entries to remove %d expired keys", entries, keys)
+	d.require(int(entries) <= allowed, check.ExpiredRemoved, "it took %d log entries to remove %d expired keys", entries, keys)
 }
 
 func (d *drill) leadAhead() {
 	d.putExpiring(1, 30*time.Second)
 	undo := d.shiftClocks(40*time.Second, d.leader())
-	d.expect(!d.exists(), check.ExpiryOnTime, "a key still exists after it expired by the leader's clock")
+	d.require(!d.exists(), check.ExpiryOnTime, "a key still exists after it expired by the leader's clock")
 	undo()
 	d.require(!d.exists(), check.ExpiredStayAbsent, "an expired key reappeared")
 }
@@ -187,10 +187,10 @@ func (d *drill) expectTrueTime() {
 	d.write()
 	ms, _ := strconv.Atoi(strings.Trim(string(d.do(d.op("PTTL $0"))[0].Value), ":\r\n"))
 	left := time.Duration(ms) * time.Millisecond
-	d.expect(left > longTTL-healLimit && left <= longTTL+promptly, check.MajorityTime, "a key with a TTL of %v has %v left", longTTL, left)
+	d.require(left > longTTL-healLimit && left <= longTTL+promptly, check.MajorityTime, "a key with a TTL of %v has %v left", longTTL, left)
 	d.putExpiring(1, shortTTL)
 	d.sleep(shortTTL + promptly)
-	d.expect(!d.exists(), check.MajorityTime, "a key still exists after it expired")
+	d.require(!d.exists(), check.MajorityTime, "a key still exists after it expired")
 }
 
 // followWrongly sets the leader's clock back and the followers' clocks forward.
@@ -201,7 +201,7 @@ func (d *drill) followWrongly() {
 	d.putExpiring(1, longTTL)
 	undo, undoLeader := d.shiftClocks(wrongBy, d.followers()...), d.shiftClocks(-wrongBy, d.leader())
 	d.letLeaderHearClocks()
-	d.expect(!d.exists(), check.MajorityTime, "a key still exists after it expired by the majority's clocks")
+	d.require(!d.exists(), check.MajorityTime, "a key still exists after it expired by the majority's clocks")
 	undo()
 	undoLeader()
 	d.letLeaderHearClocks()
@@ -228,7 +228,7 @@ func (d *drill) jumpAndReturn() {
 	undo, entries := d.shiftClocks(wrongBy, d.run.servers...), d.run.monitor.consensus.Committed(d.group())
 	d.submit(d.run.clients[0], d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")}))
 	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
-	d.expect(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
+	d.require(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
 	undo()
 	d.sleep(expiryLag + promptly)
 	d.require(!present(), check.ExpiredStayAbsent, "expired keys reappeared")

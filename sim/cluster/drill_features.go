@@ -251,9 +251,9 @@ func (r *run) checkWaitersInOrder() {
 	g, consensus := groupAt(r.locate([]byte(l.key))), r.monitor.consensus
 	defer l.dismiss()
 	r.waitQuiet("before clients block")
-	term, probes := consensus.NewestTerm(g), r.countDiskProbes(raft.GroupID(g))
+	probes := r.countDiskProbes(raft.GroupID(g))
 	fail := func(rule, format string, args ...any) {
-		if !r.over() && !r.excuses(exempt.ElectionInDrill, consensus.NewestTerm(g) != term) {
+		if !r.over() {
 			r.failf(rule, "%v: %s", g, fmt.Sprintf(format, args...))
 		}
 	}

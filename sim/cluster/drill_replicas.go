@@ -106,15 +106,6 @@ func (d *drill) needs(holds bool, what string) bool {
 	return holds
 }
 
-// require is like expect, for drills whose outcome does not depend on leaders or on timing.
-func (d *drill) require(ok bool, rule, format string, args ...any) bool {
-	if !ok && !d.ended && !d.run.over() {
-		d.ended = true
-		d.run.failf(rule, "%v, %s: %s", d.group(), d.name, fmt.Sprintf(format, args...))
-	}
-	return ok
-}
-
 // call sends a message to an actor of a server, and returns the answer or nil.
 func (d *drill) call(to actors.Ref, m actors.Message) (answer actors.Message) {
 	d.run.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
@@ -337,13 +328,13 @@ func (d *drill) blockManyWaiters() {
 	d.run.waitFor(func() bool { return !slices.ContainsFunc(together, func(q *request) bool { return !q.parked }) }, healLimit)
 	line = append(line, together...)
 	const standIns = 4 // two for each key
-	d.expect(len(known) <= places+standIns, check.WaitingIsFree, "a client with a limit of %d waiters has %d queued at the leaders", places, len(known))
+	d.require(len(known) <= places+standIns, check.WaitingIsFree, "a client with a limit of %d waiters has %d queued at the leaders", places, len(known))
 
 	const timeout = 300 * time.Millisecond
 	began, brief := d.run.world.Now(), d.wait(1, fmt.Sprint(pop, " ", timeout.Seconds()))
 	d.await(brief)
 	late := d.run.world.Now() - began - timeout
-	d.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a waiter that its client held back timed out %v late", late)
+	d.require(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a waiter that its client held back timed out %v late", late)
 
 	for i := 0; i < len(line) && !d.ended; i++ {
 		element := fmt.Sprintf("job-%03d", i)

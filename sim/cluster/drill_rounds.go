@@ -70,17 +70,11 @@ func (d *drill) increment(by actors.Ref, partitions ...int) *request {
 	return q
 }
 
-// follow makes the drill void if the given partition has another election.
-func (d *drill) follow(partition int) {
-	d.partition = partition
-	d.term = d.run.monitor.consensus.NewestTerm(d.group())
-}
-
 // writeBetweenRounds writes a key that consecutive rounds keep locking.
 func (d *drill) writeBetweenRounds() {
 	const loadCalls, loadDepth = 48, 8
 	hot := 1 + d.run.plan.Seed.Stream("hot partition").IntN(d.run.partitions()-1)
-	d.follow(hot)
+	d.partition = hot
 	d.await(d.increment(d.run.clients[0], 0, hot))
 	d.await(d.increment(d.run.clients[1], hot))
 	d.run.monitor.rounds.TakeLongestWait()
@@ -101,7 +95,7 @@ func (d *drill) writeBetweenRounds() {
 		d.await(q)
 	}
 	waited := d.run.monitor.rounds.TakeLongestWait()
-	d.expect(waited <= maxRoundsWaited, check.LockWaitsShort, "a command waited for %d rounds", waited)
+	d.require(waited <= maxRoundsWaited, check.LockWaitsShort, "a command waited for %d rounds", waited)
 }
 
 // popRandomMember pops a member of a set in a round. The real run must remove the member that the dry run has returned.
@@ -116,7 +110,7 @@ func (d *drill) popRandomMember() {
 // persistUnderLock removes the TTL of a key in a round, and delays the release until that TTL has passed.
 func (d *drill) persistUnderLock() {
 	const ttl = 150 * time.Millisecond
-	d.follow(0)
+	d.partition = 0
 	key := d.counter(store.Get, 1).Key
 	d.do(store.Op{Kind: store.PutExpiring, Key: key, Value: []byte("1"), TTL: ttl.Milliseconds()})
 	q := d.newRequest(store.DoOp([][]byte{[]byte("PERSIST"), key}), d.counter(store.Add, 0))
@@ -134,7 +128,7 @@ func (d *drill) persistUnderLock() {
 // crashCoordinator crashes the coordinator's node in the middle of a round. The client gives up, so only the next
 // coordinator can release the keys.
 func (d *drill) crashCoordinator(afterDecision bool) {
-	d.follow(0)
+	d.partition = 0
 	down, rounds := []actors.NodeID{d.leader()}, d.run.monitor.rounds
 	alive := d.partitionsWithout(down)
 	if d.lacks(len(alive) < 2 || alive[0] != 0) {
@@ -148,7 +142,7 @@ func (d *drill) crashCoordinator(afterDecision bool) {
 	d.run.world.Send(d.run.clients[0], router.Cancel{Call: &q.Call})
 	d.crashAll(down, alive)
 	released := d.run.waitFor(func() bool { return !rounds.Locked(0) && !rounds.Locked(other) }, failoverLimit)
-	d.expect(released, check.LocksReleased, "keys are still locked %v after the election", failoverLimit)
+	d.require(released, check.LocksReleased, "keys are still locked %v after the election", failoverLimit)
 	counts := d.do(d.counter(store.Get, 0), d.counter(store.Get, other))
 	first, second := string(counts[0].Value), string(counts[1].Value)
 	d.require(first == second && (first == "2" || !afterDecision), check.StepsAtomic, "the two counters are %q and %q", first, second)
@@ -167,7 +161,7 @@ func (d *drill) avoidLostPartition() {
 	for range 3 {
 		for _, partitions := range [][]int{alive[:2], alive[1:2]} {
 			q := d.increment(d.run.clients[0], partitions...)
-			d.expect(d.run.waitFor(func() bool { return q.done }, failoverLimit) && q.Err == nil, check.FailuresContained,
+			d.require(d.run.waitFor(func() bool { return q.done }, failoverLimit) && q.Err == nil, check.FailuresContained,
 				"a call on partitions %v did not succeed within %v while partition %d had no majority", partitions, failoverLimit, lost)
 		}
 		d.sleep(promptly)
@@ -220,5 +214,5 @@ func (d *drill) crashAll(down []actors.NodeID, alive []int) {
 	}
 	leaderless := func(p int) bool { return slices.Contains(down, actors.NodeID(d.run.monitor.leaders[groupAt(p)])) }
 	d.run.waitFor(func() bool { return !slices.ContainsFunc(alive, leaderless) }, healLimit)
-	d.follow(0)
+	d.partition = 0
 }

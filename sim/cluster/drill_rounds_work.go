@@ -48,7 +48,7 @@ func (d *drill) findPartition(fits func(partition int) bool) (partition int, fou
 // timeout. None may fail, and other calls must not have to wait for the whole queue.
 func (d *drill) passSlowScripts() {
 	const scripts, delay = 20, 12 * time.Millisecond
-	d.follow(0)
+	d.partition = 0
 	coordinator := d.run.leaderOf(0)
 	far, found := d.findPartition(func(p int) bool {
 		return !slices.Contains(d.run.monitor.consensus.Configuration(groupAt(p)).Members(), coordinator)
@@ -82,7 +82,7 @@ func (d *drill) passSlowScripts() {
 	d.sleep(alone)
 	for _, bystander := range bystanders {
 		waited := timeOf(bystander...)
-		d.expect(waited < 2*alone, check.LockWaitsShort, "%v took %v behind scripts that take %v each", bystander, waited, alone)
+		d.require(waited < 2*alone, check.LockWaitsShort, "%v took %v behind scripts that take %v each", bystander, waited, alone)
 	}
 	for _, q := range load {
 		d.await(q)
@@ -110,7 +110,7 @@ func (d *drill) failManyCommands() {
 		return caught`, failures), list, text))[0]
 	d.require(string(caught.Value) == fmt.Sprintf(":%d\r\n", failures), check.Linearizability, "a script that counts its errors returned %v", caught)
 	attempts := d.run.monitor.rounds.TakeMostAttempts()
-	d.expect(attempts < failures/3, check.LockWaitsShort, "a round with %d errors kept its locks for %d attempts", failures, attempts)
+	d.require(attempts < failures/3, check.LockWaitsShort, "a round with %d errors kept its locks for %d attempts", failures, attempts)
 }
 
 // discardReplies runs a script that ignores a reply which the coordinator assembles from several guessed results.
@@ -132,7 +132,7 @@ func (d *drill) expireBetweenClocks() {
 	if !found {
 		return
 	}
-	d.follow(behind)
+	d.partition = behind
 	d.shiftClocks(-5*time.Second, d.leader())
 	key, deadline := []byte(d.keyAt(behind, "key")), d.run.world.Clock(actors.NodeID(d.run.leaderOf(0))).Wall().Add(-promptly)
 	get := store.Op{Kind: store.Get, Key: key}
@@ -149,7 +149,7 @@ func (d *drill) expireBesideStuckLock() {
 	if !found {
 		return
 	}
-	d.follow(stuck)
+	d.partition = stuck
 	locked, rounds := d.keyAt(stuck, "locked"), d.run.monitor.rounds
 	d.do(store.Op{Kind: store.PutExpiring, Key: []byte(locked), TTL: ttl.Milliseconds()},
 		store.Op{Kind: store.PutExpiring, Key: []byte(d.keyAt(stuck, "free")), TTL: ttl.Milliseconds() + 1})
@@ -166,5 +166,5 @@ func (d *drill) expireBesideStuckLock() {
 	d.run.world.Resume(coordinator)
 	d.await(write)
 	persisted := string(d.await(q)[0].Value) == ":1\r\n" // otherwise both keys had expired before the lock
-	d.expect(!heldUp || !persisted, check.ExpiredRemoved, "an expired key stays stored while another key is locked")
+	d.require(!heldUp || !persisted, check.ExpiredRemoved, "an expired key stays stored while another key is locked")
 }

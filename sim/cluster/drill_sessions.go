@@ -46,7 +46,7 @@ func (d *drill) readAtLastReplica() {
 	last := followers[d.run.plan.Seed.Stream("last replica").IntN(len(followers))]
 	repaired := func() bool { return !d.run.monitor.consensus.Replica(d.group(), check.Node(last)).Damaged }
 	d.run.waitFor(repaired, healLimit) // a damaged replica answers no reads, even if it has applied the whole log
-	d.expect(repaired(), check.Progress, "the replica of node %v is still damaged", last)
+	d.require(repaired(), check.Progress, "the replica of node %v is still damaged", last)
 	get := store.Op{Kind: store.Get, Key: d.key("a")}
 	writer, traveler := router.NewSession(router.SessionConfig{}), router.NewSession(router.SessionConfig{})
 	bounded := router.NewSession(router.SessionConfig{MaxStaleness: drillStaleness})
@@ -65,7 +65,7 @@ func (d *drill) readAtLastReplica() {
 		{bounded, get},
 	} {
 		q := d.try(call.in, false, call.op)
-		d.expect(q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
+		d.require(q.Err == nil, check.Progress, "%v failed: %v", &q.Call, q.Err)
 	}
 	d.sleep(promptly) // lets the followers catch up
 
@@ -78,15 +78,12 @@ func (d *drill) readAtLastReplica() {
 	}
 	d.sleep(drillStaleness)
 	q := d.try(bounded, false, get)
-	hasFailed := func(q *request) bool {
-		return q.Err != nil || d.run.excuses(exempt.ElectionInDrill, d.leader() == last)
-	}
-	d.require(hasFailed(q), check.StalenessBounded, "a read with a MaxStaleness of %v succeeded although no leader has run for that long", drillStaleness)
+	d.require(q.Err != nil, check.StalenessBounded, "a read with a MaxStaleness of %v succeeded although no leader has run for that long", drillStaleness)
 	q = d.try(writer, true, get)
-	d.require(hasFailed(q), check.SyncCatchesUp, "Sync succeeded without a leader")
+	d.require(q.Err != nil, check.SyncCatchesUp, "Sync succeeded without a leader")
 	if expiring {
 		q = d.try(writer, false, store.Op{Kind: store.Get, Key: d.key("0")})
-		d.expect(q.Err != nil, check.ExpiryOnTime, "a replica answered %v for a key that has expired by its clock, and not by its log", q.Results)
+		d.require(q.Err != nil, check.ExpiryOnTime, "a replica answered %v for a key that has expired by its clock, and not by its log", q.Results)
 	}
 	for _, reader := range []struct {
 		name string
@@ -101,7 +98,7 @@ func (d *drill) readAtLastReplica() {
 		q := d.try(reader.Session, false, get)
 		isStale := reader.followsWrite && q.done && q.Err == nil && string(q.Results[0].Value) != "written"
 		d.require(!isStale, check.ReadsOutliveLeaders, "only node %v runs, and %s has missed the write there", last, reader.name)
-		d.expect(q.done && q.Err == nil && string(q.Results[0].Value) == "written", check.ReadsOutliveLeaders,
+		d.require(q.done && q.Err == nil && string(q.Results[0].Value) == "written", check.ReadsOutliveLeaders,
 			"only node %v runs, and %s cannot read there: results %v, error %v", last, reader.name, q.Results, q.Err)
 	}
 }

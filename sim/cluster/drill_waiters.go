@@ -84,8 +84,8 @@ func (d *drill) push(commands ...string) {
 	began := d.run.world.Now()
 	d.do(ops...)
 	took := d.run.world.Now() - began
-	d.expect(!d.holds("a") && !d.holds("b"), check.PushesWait, "%v was answered before the waiters took its elements", commands)
-	d.expect(took < promptly, check.PushesWait, "%v was answered only after %v, although its waiters were responsive", commands, took)
+	d.require(!d.holds("a") && !d.holds("b"), check.PushesWait, "%v was answered before the waiters took its elements", commands)
+	d.require(took < promptly, check.PushesWait, "%v was answered only after %v, although its waiters were responsive", commands, took)
 }
 
 func (q *request) got(element string) bool {
@@ -96,7 +96,7 @@ func (q *request) got(element string) bool {
 func (d *drill) expectTaker(element string, limit time.Duration, waiters ...*request) {
 	taker := func() int { return slices.IndexFunc(waiters, func(q *request) bool { return q.got(element) }) }
 	d.expectWithin(limit, func() bool { return taker() >= 0 }, check.WaitersServed, "no waiter received "+element)
-	d.expect(taker() == 0, check.WaitersInOrder, "%s went to waiter %d instead of the first waiter in the queue", element, taker()+1)
+	d.require(taker() == 0, check.WaitersInOrder, "%s went to waiter %d instead of the first waiter in the queue", element, taker()+1)
 }
 
 // expectInOrder checks that waiters get job-1, job-2 and so on.
@@ -151,7 +151,7 @@ func (d *drill) takeAway() {
 	resume()
 	d.await(push)
 	d.sleep(promptly)
-	d.expect(!first.done && !second.done, check.WaitersServed, "a waiter without a timeout returned without an element")
+	d.require(!first.done && !second.done, check.WaitersServed, "a waiter without a timeout returned without an element")
 	d.push("RPUSH $a job-1 job-2")
 	d.expectInOrder(promptly, first, second)
 }
@@ -159,7 +159,7 @@ func (d *drill) takeAway() {
 func (d *drill) leaveLine() {
 	first, second := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
 	d.run.world.Send(d.run.clients[1], router.Unblock{Call: &first.Call})
-	d.expect(d.run.waitFor(func() bool { return first.done }, promptly), check.WaitersTimeOut,
+	d.require(d.run.waitFor(func() bool { return first.done }, promptly), check.WaitersTimeOut,
 		"a waiter kept waiting after it was unblocked")
 	d.push("RPUSH $a job-1")
 	d.expectInOrder(promptly, second)
@@ -221,7 +221,7 @@ func (d *drill) pushOne() {
 	d.push("RPUSH $a job-1")
 	d.expectTaker("job-1", promptly, waiters...)
 	d.sleep(promptly)
-	d.expect(len(called) <= 1, check.WaitingIsFree, "%d waiters were woken for one element", len(called))
+	d.require(len(called) <= 1, check.WaitingIsFree, "%d waiters were woken for one element", len(called))
 }
 
 func (d *drill) timeOut() {
@@ -231,7 +231,7 @@ func (d *drill) timeOut() {
 		d.submit(d.run.clients[0], q)
 		d.await(q)
 		late := d.run.world.Now() - began - timeout
-		d.expect(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a timeout of %v fired %v late", timeout, late)
+		d.require(late >= 0 && late < promptly/2, check.WaitersTimeOut, "a timeout of %v fired %v late", timeout, late)
 	}
 	d.do(d.op("RPUSH $a job-1"))
 	d.expectPresentElement("BLPOP $a 0.001")
@@ -257,7 +257,7 @@ func (d *drill) waitInTwoPartitions() {
 		for _, element := range []string{"job-1", "job-2"} {
 			q := d.wait(0, pop)
 			d.await(q)
-			d.expect(q.got(element), check.WaitersInOrder, "%s skipped its first non-empty key", pop)
+			d.require(q.got(element), check.WaitersInOrder, "%s skipped its first non-empty key", pop)
 		}
 		first, second := d.wait(1, pop), d.wait(0, pop)
 		d.do(d.op("RPUSH " + keys[1] + " job-1"))
@@ -272,7 +272,7 @@ func (d *drill) waitIdly() {
 	requests := d.observeWaits()
 	d.sleep(idleTime)
 	sent := len(*requests)
-	d.expect(sent <= int(idleTime/renewal)+1, check.WaitingIsFree, "a client with three waiters sent %d requests in %v", sent, idleTime)
+	d.require(sent <= int(idleTime/renewal)+1, check.WaitingIsFree, "a client with three waiters sent %d requests in %v", sent, idleTime)
 	d.push("RPUSH $a job-1 job-2 job-3")
 	d.expectInOrder(promptly, waiters...)
 }
@@ -299,7 +299,7 @@ func (d *drill) pauseBriefly(relayed bool) {
 	mend()
 	d.run.world.After(pause, d.pauseClient())
 	d.do(d.op("RPUSH $a job-1 job-2"))
-	d.expect(!d.holds("a"), check.PushesWait, "a push did not wait %v for a waiter", pause)
+	d.require(!d.holds("a"), check.PushesWait, "a push did not wait %v for a waiter", pause)
 	d.expectInOrder(promptly, first, second)
 }
 
@@ -317,7 +317,7 @@ func (d *drill) missTurn() {
 	first, second, third := d.wait(1, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0"), d.wait(0, "BLPOP $a 0")
 	resume, began := d.pauseClient(), d.run.world.Now()
 	d.do(d.op("RPUSH $a job-0"))
-	d.expect(d.run.world.Now()-began < longestHold+promptly, check.PushesWait,
+	d.require(d.run.world.Now()-began < longestHold+promptly, check.PushesWait,
 		"a push waited %v for an unresponsive client", d.run.world.Now()-began)
 	d.expectTaker("job-0", longSilence, second, third)
 	d.resumeFirst(resume, first, third)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -58,24 +58,6 @@ func TestExemptionsEndWithTheirFaults(t *testing.T) {
 				t.Errorf("%s for %v: the violations are %v, and the exemptions %v", c.fault, lasts, r.violations, r.exemptions.Names())
 			}
 			r.world.Close()
-		}
-	}
-}
-
-func TestElectionsVoidOnlyExpectations(t *testing.T) {
-	for _, isRequired := range []bool{false, true} {
-		r := drillRun(time.Millisecond, func(*parts) {})
-		r.play([]step{{"an election", func(d *drill) {
-			d.term--
-			if isRequired {
-				d.require(false, check.Linearizability, "planted")
-			} else {
-				d.expect(false, check.PushesWait, "planted")
-			}
-		}}})
-		counted := slices.Contains(r.judge().Exemptions, exempt.ElectionInDrill.Name)
-		if (len(r.violations) > 0) != isRequired || counted == isRequired {
-			t.Errorf("required: %v; the violations are %v, and the exemptions %v", isRequired, r.violations, r.exemptions.Names())
 		}
 	}
 }
@@ -166,28 +148,68 @@ func TestWrongClocksExcuseOnlyTheirOwnError(t *testing.T) {
 	}
 }
 
-func TestElectionExcusesOnlyALateInvalidation(t *testing.T) {
-	for _, isLost := range []bool{false, true} {
-		r := drillRun(time.Millisecond, func(p *parts) {
-			p.codec = tamper(func(m actors.Message) actors.Message {
-				if b, is := m.(wire.FeedBatch); is && isLost {
-					b.Events = nil
-					return b
-				}
-				return m
-			})
-		})
-		r.play([]step{{"an election", func(d *drill) {
-			d.term--
-			if isLost {
-				d.invalidationsAt(d.followers()[0])
-				return
-			}
-			due := r.world.Now() + time.Second
-			d.expectWithin(promptly, func() bool { return r.world.Now() >= due }, check.CachesCoherent, "no invalidation came")
-		}}})
-		if r.hasFailed(check.CachesCoherent) != isLost || slices.Contains(r.exemptions.Names(), exempt.ElectionInDrill.Name) == isLost {
-			t.Errorf("lost: %v; the violations are %v, and the exemptions %v", isLost, r.violations, r.exemptions.Names())
+// These rows apply in no built-in scenario, or hardly ever. Each scenario here shows that its row is needed.
+func TestRareExemptionsAreNeeded(t *testing.T) {
+	const common = "claim: A row applies.\ncluster: {nodes: 3, partitions: 4, replication: 3}\nnetwork: {latency: 3ms}\ndisk: {sync: 1ms}\n"
+	for _, c := range []struct {
+		row  *exempt.Row
+		text string
+	}{
+		{exempt.HandoverUnderFault, `duration: 40s
+workload: {clients: 1, keys: 8, pause: 1s, reads: 0.3}
+faults: [{kind: stick-disk, target: any, every: 4s, for: 8s}, {kind: stop, target: leader, every: 9s, for: 10s}]`},
+		{exempt.FlushedDeadline, `duration: 6s
+workload: {clients: 2, keys: 3, pause: 30ms, reads: 0.2, types: 0.2, spanning: 0.7, databases: 0.1, notifications: 1}`},
+	} {
+		scenario, err := plan.ParseScenario(c.row.Name, []byte("name: "+c.row.Name+"\n"+common+c.text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		applies := false
+		for seed := sim.Seed(1); seed <= 50 && !applies; seed++ {
+			applies = slices.Contains(newRun(plan.Draw(scenario, seed)).execute(nil).Exemptions, c.row.Name)
+		}
+		if !applies {
+			t.Errorf("no seed needs %s", c.row.Name)
 		}
 	}
+}
+
+func TestRefusalsNeedARecentShortageInTheirPartition(t *testing.T) {
+	p := plan.Draw(leaderCrashes, 1)
+	p.Duration, p.Strikes, p.Limits.Memory, p.Limits.Volume = 100*time.Millisecond, nil, 100_000, 1_000_000
+	p.Cluster.Nodes, p.Cluster.Partitions, p.Cluster.Replication = 3, 3, 1
+	r := newRun(p)
+	r.build(nil)
+	defer r.world.Close()
+	r.heal()
+	r.play([]step{{"refusals", func(d *drill) {
+		elsewhere := 0
+		for slices.Contains(r.holdersOf(elsewhere), d.leader()) {
+			elsewhere++
+		}
+		isRejected := func(partition int, code store.Code) (failed bool) {
+			thread := r.newThread(r.clients[0], 0)
+			thread.fail = func(string, string) { failed = true }
+			thread.checkRefusals(&operation{partitions: []int{partition}, began: r.world.Now()}, &router.Call{Results: []store.Result{{Code: code}}})
+			return failed
+		}
+		fillMemory := func() (end func()) {
+			for _, key := range []string{"a", "b"} {
+				d.do(store.Op{Kind: store.Put, Key: d.key(key), Value: make([]byte, p.Limits.Memory*6/10)})
+			}
+			return func() { d.do(store.Op{Kind: store.Clear}) }
+		}
+		fillDisk := func() (end func()) { return r.disks[d.leader()].Occupy(1000) }
+		for code, fill := range map[store.Code]func() func(){store.OutOfMemory: fillMemory, store.DiskFull: fillDisk} { // any order: independent cases
+			before := isRejected(d.partition, code)
+			end := fill()
+			during, beside := isRejected(d.partition, code), isRejected(elsewhere, code)
+			end()
+			d.sleep(2 * shortageAge)
+			if after := isRejected(d.partition, code); !before || during || !beside || !after {
+				t.Errorf("%v is rejected before: %v, during: %v, beside: %v and after: %v its shortage", code, before, during, beside, after)
+			}
+		}
+	}}})
 }

@@ -59,6 +59,7 @@ type monitor struct {
 	copies      *diskCopies                       // is notified of each heartbeat
 	copied      []byte                            // the current command, as the state machine gets it
 	overload    *overloadWatch
+	shortages   *shortageWatch // nil unless memory or volumes are limited
 	background  backgroundWatch
 	jobs        []*observedJob // the jobs that have not ended
 	// atFollower holds the time at which each read with [message.Request.AtFollower] was first sent. toldCommitAt is when a

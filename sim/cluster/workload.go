@@ -465,7 +465,7 @@ func (t *thread) done(e *operation, c *router.Call) {
 				e.process.WatchedInexactly(c.Stamp)
 			}
 		}
-		t.countExemptions(c)
+		t.checkRefusals(e, c)
 		e.recordAnswer(t.world.Now(), c.Results)
 		t.remember(c)
 		t.hasTypes = t.hasTypes || c.Ops[0].Kind == store.Do || c.Ops[0].IsScript()
@@ -480,7 +480,7 @@ func (t *thread) done(e *operation, c *router.Call) {
 	default:
 		t.outcomes.unavailable++
 		t.monitor.overload.failed(t.client.Node, c)
-		diskFull := errors.Is(c.Err, router.ErrDiskFull) && t.plan.Volume() > 0
+		diskFull := errors.Is(c.Err, router.ErrDiskFull) && t.monitor.shortages.explains(store.DiskFull, e)
 		cannotSpanYet := e.confined && t.spansAtFirst(e) && failedWith(c, router.Invalid)
 		atLoadLimit := t.plan.Limits.Load > 0 && failedWith(c, router.Overloaded)                                 // a full client refuses calls at once
 		lacksGroup := e.assumes != 0 && c.Partition >= t.plan.Cluster.Partitions && failedWith(c, router.Invalid) // the client's map is older than the thread's layout
@@ -492,14 +492,6 @@ func (t *thread) done(e *operation, c *router.Call) {
 		e.recordFailure()
 	}
 	t.recordInvocations()
-}
-
-// countExemptions counts the refusals that [check.History] accepts. Its search cannot count them, because it also tries
-// orders that it rejects.
-func (t *thread) countExemptions(c *router.Call) {
-	for _, result := range c.Results {
-		t.monitor.exemptions.Excuses(exempt.RefusedWrite, result.Code == store.OutOfMemory || result.Code == store.DiskFull)
-	}
 }
 
 func outcomeUnknown(c *router.Call) bool { return failedWith(c, router.Unknown) }

@@ -52,7 +52,7 @@ func (d *drill) outlastedBurst() {
 	}
 	watcher := d.open(late)
 	watcher.watchKeys(nil)
-	d.expect(d.run.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay,
+	d.require(d.run.waitFor(func() bool { return watcher.watcher != nil }, healLimit), check.SubscribersStay,
 		"%s could not subscribe", watcher.name)
 	d.sleep(promptly) // until the leader knows the watcher's subscription
 	d.burstAheadOf(late, store.Op{Kind: store.Put, Key: []byte(check.WatchedPrefix + d.tag)})
@@ -76,5 +76,5 @@ func (d *drill) burstAheadOf(late actors.NodeID, last store.Op) {
 
 func (d *drill) expectAfterBurst(c *connection, messages int) {
 	d.run.waitFor(func() bool { return c.received == messages || c.ended }, healLimit)
-	d.expect(c.received == messages && !c.lost, check.SubscribersStay, "%s received %d of %d messages around a burst of notifications", c.name, c.received, messages)
+	d.require(c.received == messages && !c.lost, check.SubscribersStay, "%s received %d of %d messages around a burst of notifications", c.name, c.received, messages)
 }

@@ -109,7 +109,7 @@ func (d *drill) watchExpiredFields() {
 	require := d.putExpiringFields("b", manyFields, promptly)
 	d.sleep(promptly + 2*time.Millisecond)
 	results := d.do(store.Op{Kind: store.Begin, Key: d.key("a")}, store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte("undone")}, require)
-	d.expect(results[2].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields expired: %v", results)
+	d.require(results[2].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields expired: %v", results)
 	results = d.do(d.op("HLEN $a"))
 	d.require(numbers(results...) == "1", check.Linearizability, "a failed transaction has replaced a hash: %v", results)
 }
@@ -119,9 +119,9 @@ func (d *drill) expireFieldsIdly() {
 	require := d.putExpiringFields("a", manyFields, promptly)
 	d.sleep(promptly + expiryLag + promptly)
 	got, want := numbers(d.run.peek(d.partition, d.op("MEMORY USAGE $a"))), numbers(d.run.peek(d.partition, d.op("MEMORY USAGE $b")))
-	d.expect(got == want, check.ExpiredRemoved, "a hash takes %s bytes instead of %s, %v after its fields expired", got, want, expiryLag+promptly)
+	d.require(got == want, check.ExpiredRemoved, "a hash takes %s bytes instead of %s, %v after its fields expired", got, want, expiryLag+promptly)
 	results := d.do(store.Op{Kind: store.Begin, Key: d.key("a")}, require)
-	d.expect(results[1].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields were removed: %v", results)
+	d.require(results[1].Code == store.Mismatch, check.ExpiredFieldsStayAbsent, "WATCH missed that fields were removed: %v", results)
 	d.do(store.Op{Kind: store.Delete, Key: d.key("b")})
 }
 
@@ -133,7 +133,7 @@ func (d *drill) returnAfterFieldsExpired() {
 	d.submit(d.run.clients[0], d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")}))
 	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
 	count := numbers(d.run.peek(d.partition, d.op("HLEN $a")))
-	d.expect(count == "1", check.ExpiryOnTime, "a hash has %s fields after all but one expired", count)
+	d.require(count == "1", check.ExpiryOnTime, "a hash has %s fields after all but one expired", count)
 	undo()
 	d.sleep(promptly)
 	count = numbers(d.do(d.op("HLEN $a"))...)

@@ -76,8 +76,8 @@ func (d *drill) announcedExpiry() {
 	const ttl = 300
 	c := d.open(slices.Concat(d.followers(), d.run.servers)[0])
 	c.watchKeys(nil)
-	d.expect(d.run.waitFor(func() bool { return c.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", c.name)
+	d.require(d.run.waitFor(func() bool { return c.watcher != nil }, healLimit), check.SubscribersStay, "%s could not subscribe", c.name)
 	d.do(d.run.expiringWatchedKey(d.tag, ttl))
 	announced := d.run.waitFor(func() bool { return c.received >= 3 }, ttl*time.Millisecond+time.Second*9/10)
-	d.expect(announced, check.ExpiryAnnounced, "%s received %d of the 3 events of a key that has expired", c.name, c.received)
+	d.require(announced, check.ExpiryAnnounced, "%s received %d of the 3 events of a key that has expired", c.name, c.received)
 }

@@ -493,7 +493,7 @@ func (d *drill) subscribeEverywhere() (all []*connection) {
 		c := d.open(n)
 		c.subscribe(pubsub.Channel, d.tag)
 		d.run.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
-		d.expect(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
+		d.require(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
 		all = append(all, c)
 	}
 	return all
@@ -509,15 +509,15 @@ func (d *drill) countedReceivers() {
 	all := d.subscribeEverywhere()
 	began := d.run.world.Now()
 	count := d.publish()
-	d.expect(count == len(all), check.ReceiversCounted, "a message had a receiver count of %d instead of %d", count, len(all))
-	d.expect(d.run.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", d.run.world.Now()-began)
+	d.require(count == len(all), check.ReceiversCounted, "a message had a receiver count of %d instead of %d", count, len(all))
+	d.require(d.run.world.Now()-began < promptly, check.ReceiversCounted, "a publisher waited for %v", d.run.world.Now()-began)
 	for _, c := range all {
-		d.expect(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
+		d.require(c.received == 1, check.MessagesGapless, "%s received %d messages; one was published after it had subscribed", c.name, c.received)
 	}
 	var answer pubsub.Answer
 	d.run.newHub(d.run.servers[0]).Ask(pubsub.Question{About: pubsub.Counts, Names: []string{d.tag}}, func(a pubsub.Answer) { answer = a })
 	d.run.waitFor(func() bool { return answer.Counts != nil }, healLimit)
-	d.expect(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
+	d.require(slices.Equal(answer.Counts, []int{len(all)}), check.ReceiversCounted, "the nodes reported %v subscribers instead of %d", answer.Counts, len(all))
 }
 
 func (d *drill) subscribedFailover() {
@@ -532,6 +532,6 @@ func (d *drill) subscribedFailover() {
 	d.publish()
 	for _, c := range all {
 		d.run.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
-		d.expect(c.received == 3 || (c.ended && !c.lost), check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
+		d.require(c.received == 3 || (c.ended && !c.lost), check.SubscribersStay, "%s received %d of 3 messages around leader changes", c.name, c.received)
 	}
 }

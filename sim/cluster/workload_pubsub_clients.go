@@ -54,7 +54,7 @@ func (d *drill) quietClient() {
 	c := d.open(client)
 	c.subscribe(pubsub.Channel, append(unusedChannels(0, 100), quiet, d.tag)...)
 	r.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
-	d.expect(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
+	d.require(c.subscriber != nil, check.SubscribersStay, "%s could not subscribe", c.name)
 	c.close()
 
 	c = d.open(client)
@@ -62,7 +62,7 @@ func (d *drill) quietClient() {
 	r.waitFor(func() bool { return c.subscriber != nil || c.ended }, healLimit)
 	begin := store.Op{Kind: store.Begin, Key: d.key("")}
 	results := d.do(begin, r.newMessage("PUBLISH", d.tag), r.newMessage("PUBLISH", quiet))
-	d.expect(receivers(results[1]) == 0 && receivers(results[2]) == 1, check.ReceiversCounted,
+	d.require(receivers(results[1]) == 0 && receivers(results[2]) == 1, check.ReceiversCounted,
 		"two messages had %d and %d receivers instead of 0 and 1", receivers(results[1]), receivers(results[2]))
 	d.forbidChannel(client, d.tag)
 
@@ -72,7 +72,7 @@ func (d *drill) quietClient() {
 	r.waitFor(func() bool { return held.done || (c.subscriber != nil && c.subscriber.Missing() != nil) }, healLimit)
 	began := r.world.Now()
 	d.publish()
-	d.expect(r.world.Now()-began < promptly, check.ChannelsIsolated,
+	d.require(r.world.Now()-began < promptly, check.ChannelsIsolated,
 		"a publisher waited for %v for a frozen subscriber of another channel", r.world.Now()-began)
 	r.world.Resume(client)
 	d.await(held)
@@ -82,7 +82,7 @@ func (d *drill) quietClient() {
 	d.sleep(2 * time.Second) // until the client has found the leader
 	d.do(begin, r.newMessage("PUBLISH", quiet))
 	r.waitFor(func() bool { return c.received == 3 || c.ended }, healLimit)
-	d.expect(c.received == 3, check.SubscribersStay, "%s received %d of 3 messages around a burst on another channel", c.name, c.received)
+	d.require(c.received == 3, check.SubscribersStay, "%s received %d of 3 messages around a burst on another channel", c.name, c.received)
 }
 
 // forbidChannel checks that no more messages of a channel are sent to a client.

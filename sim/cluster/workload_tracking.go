@@ -198,7 +198,7 @@ func (d *drill) invalidationsAt(n actors.NodeID) {
 		change()
 		gone := func() bool { return c.lost || !slices.Contains(c.cache.entries, e) }
 		d.expectWithin(limit, gone, check.CachesCoherent, "no invalidation followed "+cause)
-		d.expect(!c.lost, check.SubscribersStay, "%s was closed after %s", c.name, cause)
+		d.require(!c.lost, check.SubscribersStay, "%s was closed after %s", c.name, cause)
 	}
 	before := c.hub.Announcements()
 	expect("a write", 0, func() { d.do(put) })

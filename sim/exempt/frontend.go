@@ -147,13 +147,14 @@ var (
 	})
 	ForgottenRemovals = frontEnd(Row{
 		Name: "forgotten-removals", Checks: "watch-needs-change",
-		Reason: "`WATCH` of a missing key may fail needlessly if partitions remember few removals: with small thresholds, limited " +
-			"space or an old feature level.",
+		Reason: "`WATCH` of a missing key may fail needlessly if partitions remember few removals: with small thresholds or an old " +
+			"feature level.",
 		Manual: "redis.md#transactions",
 	})
 	UnwatchedGroups = frontEnd(Row{
 		Name: "unwatched-groups", Checks: "watch-sees-writes",
 		Reason: "As in Redis, `WATCH` protects the entries of a stream, but not its consumer groups.",
+		Manual: "redis.md#transactions",
 	})
 	LateConnection = frontEnd(Row{
 		Name: "late-connection", Checks: "former-masters-fenced",
@@ -190,6 +191,7 @@ var (
 	UnremovedKeys = frontEnd(Row{
 		Name: "unremoved-keys", Checks: "purges-exact",
 		Reason: "As in Redis, `DBSIZE` may count expired keys that await removal, if the cluster may have a single partition.",
+		Manual: "guarantees.md#expiry",
 	})
 	FlushedBeforeExpiry = frontEnd(Row{
 		Name: "flushed-before-expiry", Checks: "invalidations-prompt",
@@ -247,7 +249,7 @@ var (
 	})
 	SlowConfirmation = frontEnd(Row{
 		Name: "slow-confirmation", Checks: "jobs-repeat-only-near-faults",
-		Reason: "Where `busy-run` or `throttled-run` lets commands take seconds, a confirmation can take as long. A received job may " +
+		Reason: "While `busy-run` or `throttled-run` lets commands take seconds, a confirmation can take as long. A received job may " +
 			"then return if its pop ended within four seconds before a fault.",
 		Manual: "queues.md#what-no-server-can-prevent",
 	})
@@ -297,8 +299,8 @@ var (
 	})
 	StoppedNode = frontEnd(Row{
 		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
-		Reason: "A node that has left the cluster or lost its disk need not serve, or finish a backup. The other final checks leave " +
-			"a node that does not answer to `every-port-serves`.",
+		Reason: "A node that has left the cluster or lost its disk need not serve, or finish a backup. If any other node does not " +
+			"answer, `every-port-serves` fails, and the other final checks skip that node.",
 	})
 	TooFar = frontEnd(Row{
 		Name: "too-far", Checks: "every-port-serves",
@@ -346,12 +348,6 @@ var (
 		Reason: "A node with a damaged journal or snapshot counts as unhealthy until its last replica is repaired. The other nodes " +
 			"must serve.",
 		Manual: "guarantees.md#tolerated-failures",
-	})
-	UnseenRecovery = frontEnd(Row{
-		Name: "unseen-recovery", Checks: availability + " jobs-repeat-only-near-faults",
-		Reason: "The harness cannot see the voters and repairs of real processes. It checks no availability there after a change of " +
-			"members, and a node that was damaged or told to leave counts as failing until the run ends. Simulations have no such " +
-			"exemption.",
 	})
 	ShortTimeout = frontEnd(Row{
 		Name: "short-timeout", Checks: "applications-served",

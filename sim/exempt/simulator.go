@@ -16,11 +16,12 @@ var (
 	SlowController = simulator(Row{
 		Name: "slow-controller", Checks: "the-absent-are-called-down moves-are-orderly",
 		Reason: "A controller on a slow node need not act in time, until 4 s after the cause ends.",
+		Manual: "leaders.md#slow-disks",
 	})
 	HandoverUnderFault = simulator(Row{
 		Name: "handover-under-fault", Checks: "leavers-hand-over",
-		Reason: "A stopping node may find no successor during a fault of any server's links, disk, CPU or clock rate, or during " +
-			"another transfer of leadership. The exemption ends 5 s after the fault.",
+		Reason: "A stopping node may find no successor during a fault of any server's links, disk, CPU or clock rate, or during another " +
+			"transfer of leadership. For example, its followers' disks may be stuck. The exemption ends 5 s after the fault.",
 		Manual: "operations.md#stop-and-restart",
 	})
 	HandoverDuringChange = simulator(Row{
@@ -79,13 +80,14 @@ var (
 	})
 	FinalRefusal = simulator(Row{
 		Name: "final-refusal", Checks: "calls-are-tried-to-the-end",
-		Reason: "A call may end before its deadline if a disk is full, if its client is at its load limit, or if the cluster cannot run " +
-			"it yet. It must have no effect.",
+		Reason: "A call may end before its deadline while `refused-write` applies to a disk, if its client is at its load limit, or if " +
+			"the cluster cannot run it yet. It must have no effect.",
 		Manual: "guarantees.md#what-errors-mean",
 	})
 	ReadWithDeniedWrite = simulator(Row{
 		Name: "read-with-denied-write", Checks: "calls-are-tried-to-the-end availability",
 		Reason: "A pipelined read may fail early if it shares a request with a write that its user may no longer make.",
+		Manual: "users.md#when-changes-take-effect",
 	})
 	RefusedUpload = simulator(Row{
 		Name: "refused-upload", Checks: "memory-is-limited users-are-confined",
@@ -107,15 +109,18 @@ var (
 	})
 	RefusedWrite = simulator(Row{
 		Name: "refused-write", Checks: "linearizability",
-		Reason: "If memory or volumes are limited, this check accepts that a write is refused for lack of them, provided that it has " +
-			"no effect. The checks of availability, memory and disk space decide whether refusals are justified.",
+		Reason: "A write may be refused while a node of its partition holds 97% of its memory limit, or has less than a quarter of its " +
+			"volume free beside the space for its next snapshots. The exemption ends 2 s later. If the plan moves keys, the nodes of all " +
+			"partitions count. A write that needs half of the memory limit or a 24th of a volume may always be refused. A refused write " +
+			"must have no effect.",
 		Manual: "operations.md#memory-limit",
 	})
 	UnsureWatch = simulator(Row{
 		Name: "unsure-watch", Checks: "linearizability",
 		Reason: "A watch of an absent key may fail without a write, because a store may not know that the key has stayed absent. That " +
-			"holds in the databases that clients swap, for a watch that began below feature level 18, and with scaled thresholds or " +
-			"limited memory or volumes.",
+			"holds for a watch that began below feature level 18, and with scaled thresholds, which let a partition remember only a few " +
+			"removals. Outside database 0, it also holds if a SWAPDB has run since the watch began, or at any time in a plan that moves " +
+			"keys.",
 		Manual: "redis.md#transactions",
 	})
 	VersionAfterMove = simulator(Row{
@@ -135,6 +140,7 @@ var (
 		Name: "unequal-clocks", Checks: "script-time-rises eviction-makes-room",
 		Reason: "TIME need not rise for a script during which a wall clock is wrong by more than a third of a second. Eviction need " +
 			"not prefer old keys if a clock is wrong by 5 s during the drill.",
+		Manual: "scripts.md#commands",
 	})
 	TrustedWrongClocks = simulator(Row{
 		Name: "trusted-wrong-clocks", Checks: "stamps-keep-time",
@@ -150,11 +156,13 @@ var (
 	LatePop = simulator(Row{
 		Name: "late-pop", Checks: "jobs-are-kept",
 		Reason: "If a pop runs after healing, the 15 s in which its job must return start then.",
+		Manual: "queues.md#while-an-element-is-unconfirmed",
 	})
 	BackupContents = simulator(Row{
 		Name: "backup-contents", Checks: "backups-are-consistent archives-restore",
 		Reason: "A backup may keep or drop data whose deadline some log had passed when the backup ended. The model cannot compare the " +
 			"members of a HyperLogLog, or geohashes.",
+		Manual: "backup.md#restore",
 	})
 	LargeStep = simulator(Row{
 		Name: "large-step", Checks: "steps-run-if-decided locks-are-kept",
@@ -168,6 +176,7 @@ var (
 	FlushedDeadline = simulator(Row{
 		Name: "flushed-deadline", Checks: "subscribers-catch-up",
 		Reason: "A key that was written before a flush need not announce its expiry, unless some subscriber has received that event.",
+		Manual: "notifications.md#guarantees",
 	})
 	UncountedReceivers = simulator(Row{
 		Name: "uncounted-receivers", Checks: "receivers-are-counted",
@@ -251,11 +260,13 @@ var (
 		Name: "throttled-catch-up", Checks: "availability",
 		Reason: "With small limits, a replica may catch up for minutes. If a lasting fault begins at healing, its 10 s start when every " +
 			"partition has accepted a write.",
+		Manual: "cluster.md#catch-up",
 	})
 	StallingLinks = simulator(Row{
 		Name: "stalling-links", Checks: "availability status-is-true",
 		Reason: "On an ordered link, a very late packet holds up all heartbeats, so no majority is healthy. Such delays end before the " +
 			"status is checked. They end before the last check of availability if they average a second.",
+		Manual: "guarantees.md#availability",
 	})
 	NewCluster = simulator(Row{
 		Name: "new-cluster", Checks: "availability",
@@ -405,11 +416,6 @@ var (
 		Name: "postponed-compaction", Checks: "journals-are-compacted",
 		Reason: "A journal gets 6 s to be compacted, because it keeps entries for 5 s after a backup's last read.",
 	})
-	LargestEntry = simulator(Row{
-		Name: "largest-entry", Checks: "journals-are-compacted",
-		Reason: "The largest entry of each group may exceed the journal's limit. The snapshots that its append has caused may not " +
-			"cover it, and the journal asks again only after it has grown.",
-	})
 	ArchiveBehind = simulator(Row{
 		Name: "archive-behind", Checks: "journals-are-compacted",
 		Reason: "A journal may grow twice as much while it keeps entries that the archive lacks.",
@@ -437,20 +443,10 @@ var (
 
 // Drills.
 var (
-	ElectionInDrill = simulator(Row{
-		Name: "election-in-drill", Checks: Drills,
-		Reason: "If an election that the drill did not cause has delayed or reordered something, the rest of that drill is skipped. " +
-			"Results must still be right, and late replies, elements and invalidations must still arrive.",
-		Manual: "guarantees.md#failover",
-	})
-	SlowSyncInDrill = simulator(Row{
-		Name: "slow-sync-in-drill", Checks: Drills,
-		Reason: "A sync of more than 50 ms during a drill excuses the same delays as an election, and no wrong result.",
-	})
 	OutlastedSession = simulator(Row{
 		Name: "outlasted-session", Checks: "eviction-makes-room",
-		Reason: "A plan may shorten sessions so much that a write outlasts its session while it waits for eviction. Its outcome is " +
-			"then unknown, and the drill repeats it once. Only such a repeat may push a job twice.",
+		Reason: "A plan may shorten sessions so much that a write outlasts its session while it waits for eviction. Its outcome is then " +
+			"unknown, and the drill sends it again as a new write. Each of the two writes may push its job once.",
 		Manual: "guarantees.md#what-errors-mean",
 	})
 	SampledDrill = simulator(Row{
@@ -471,8 +467,8 @@ var (
 	})
 	DrillNeedsExactTimes = simulator(Row{
 		Name: "drill-needs-exact-times", Checks: Drills,
-		Reason: "Those drills are also skipped without two clients, or with slow nodes or links, small limits or a wiped disk. The " +
-			"drills of expiry also need exact clocks.",
+		Reason: "The drills of expiry, blocking commands, sessions, subscribers and rounds are skipped without two clients, or with " +
+			"slow nodes or links, small limits or a wiped disk. The drills of expiry also need exact clocks.",
 	})
 	SteadyDrill = simulator(Row{
 		Name: "steady-drill", Checks: Drills,

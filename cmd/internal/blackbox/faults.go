@@ -15,16 +15,13 @@ import (
 const formationTime = 3 * time.Second
 
 // FaultsOf describes what a plan has done to its cluster. Its strikes and absences must be those that were injected, with
-// their actual times and targets. Only a simulated cluster has samples. The function address returns the [driver.Node.Address] of a node.
+// their actual times and targets. The function address returns the [driver.Node.Address] of a node.
 func FaultsOf(p plan.Plan, seen []cluster.Sample, address func(node int) string) driver.Faults {
 	// The directory group has three replicas, or five in a cluster of at least five nodes.
 	const replicasForTwo = 5
 	faults := driver.Faults{Tolerated: (min(p.Cluster.Replication, replicasForTwo) - 1) / 2, List: conditionsAsFaults(p, address)}
 	for _, s := range p.Strikes {
 		faults.List = append(faults.List, effectsOf(s, address)...)
-		if seen == nil {
-			faults.List = append(faults.List, unseenEffectsOf(s, address)...)
-		}
 		if s.Kind == plan.Wipe {
 			faults.Lost = append(faults.Lost, address(s.Struck))
 		}
@@ -161,19 +158,6 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 
 func electionAt(at time.Duration) driver.Fault {
 	return driver.Fault{Period: driver.Period{From: at, To: at}, Effect: driver.Election}
-}
-
-// unseenEffectsOf returns what may follow from a strike on real processes, of which there are no samples.
-func unseenEffectsOf(s plan.Strike, address func(node int) string) (faults []driver.Fault) {
-	rest := driver.Period{From: s.At, To: driver.Endless}
-	if s.Kind.DamagesDisk() || s.Kind == plan.Remove || s.Kind == plan.Replace {
-		faults = append(faults, driver.Fault{Period: rest, Effect: driver.Impaired, Node: address(s.Struck)})
-	}
-	keepsMembers := s.Kind == plan.ChangePartitions || s.Kind == plan.ChangeRules || s.Kind == plan.ChangeUsers
-	if s.Kind == plan.Wipe || (s.Kind.Family() == plan.Growth && !keepsMembers) {
-		faults = append(faults, driver.Fault{Period: rest, Effect: driver.Unbounded, Exemption: exempt.UnseenRecovery})
-	}
-	return faults
 }
 
 func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string) (faults []driver.Fault) {

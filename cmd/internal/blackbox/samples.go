@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-// samples are the states of a simulated cluster, in order. They show when the effects of a fault really began and ended.
+// samples are the states of a cluster, in order. They show when the effects of a fault really began and ended.
 type samples []cluster.Sample
 
 // addTo adds what the samples show to the faults of a plan.

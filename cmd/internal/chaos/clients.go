@@ -138,7 +138,7 @@ func (r *run) describeFaults() driver.Faults {
 		s.At, s.For, s.Struck = f.From, f.Until-f.From, int(f.Node)
 		p.Strikes = append(p.Strikes, s)
 	}
-	return blackbox.FaultsOf(p, nil, func(id int) string {
+	return blackbox.FaultsOf(p, r.samples, func(id int) string {
 		if n := r.nodeOf(ring.NodeID(id)); n != nil {
 			return n.redis
 		}

@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/ring"
+	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
 const (
@@ -105,6 +108,51 @@ func (r *run) adopt(v view) {
 		}
 	}
 	r.access.update(r.members())
+	if !r.began.IsZero() {
+		r.samples = append(r.samples, r.sample())
+	}
+}
+
+// sample describes the current view for the checks of availability. It has the time of the view's requests, so that a change
+// never seems to begin later than it did.
+func (r *run) sample() cluster.Sample {
+	v := r.view
+	s := cluster.Sample{At: max(v.asked.Sub(r.began), 0), Voters: v.voterSets(), Master: int(v.Map.SentinelMaster), Outgoing: int(v.OutgoingMaster)}
+	for _, n := range r.nodes {
+		if n.id == 0 {
+			continue
+		}
+		m, isMember := v.Member(n.id)
+		s.Servers = append(s.Servers, cluster.ServerSample{
+			Node: int(n.id), Absent: !isMember || n.fate != inService, Damaged: !n.damagedAt.IsZero(),
+			Unwanted: m.Avoided || m.State == ring.Draining || m.State == ring.Removing,
+		})
+	}
+	return s
+}
+
+// voterSets returns [cluster.Sample.Voters]. The map adds the sets of the nodes that have not answered, and the sets that a move
+// may reach before the next view.
+func (v view) voterSets() (sets [][]int) {
+	for p := range v.Groups() {
+		move, _ := v.Move(p)
+		sets = append(sets, sortedIDs(v.OwnersOf(p)), sortedIDs(move.To))
+		for _, answer := range v.Answers {
+			replica, _ := answer.Replica(p)
+			sets = append(sets, sortedIDs(replica.Raft.Configuration.Voters), sortedIDs(replica.Raft.Configuration.Outgoing))
+		}
+	}
+	sets = slices.DeleteFunc(sets, func(set []int) bool { return len(set) == 0 })
+	slices.SortFunc(sets, slices.Compare)
+	return slices.CompactFunc(sets, slices.Equal)
+}
+
+func sortedIDs[ID ~uint64](ids []ID) (sorted []int) {
+	for _, id := range ids {
+		sorted = append(sorted, int(id))
+	}
+	slices.Sort(sorted)
+	return sorted
 }
 
 // answers reports whether the current process of a node has loaded its data and answered in the newest view.

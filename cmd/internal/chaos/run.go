@@ -17,6 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/cluster"
 )
 
 // A run is the state of [Run]. One goroutine owns it, and other goroutines reach it through post.
@@ -48,6 +49,7 @@ type run struct {
 	operator *client.Client
 	view     view
 	leaders  map[int]ring.NodeID // the last known leader of each group
+	samples  []cluster.Sample    // one for each view since the clients started
 
 	// injected is written once, before the clients learn that the faults have ended.
 	injected driver.Faults

@@ -76,5 +76,5 @@ func createAndDelete(c *driver.Client, keys ...string) bool {
 
 // watchesExactly reports whether the cluster remembers enough removals that no WATCH of a missing key fails needlessly.
 func watchesExactly(c driver.Conditions) bool {
-	return c.AtNewestLevel() && !c.HasSmallThresholds() && !c.LimitsSpace()
+	return c.AtNewestLevel() && !c.HasSmallThresholds()
 }
