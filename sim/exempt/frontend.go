@@ -296,6 +296,7 @@ var (
 	StaticReplicaLists = frontEnd(Row{
 		Name: "static-replica-lists", Checks: "slots-converge",
 		Reason: "Nodes without a directory group need not list the same replicas, because they do not learn of new ones.",
+		Manual: "releases.md#from-release-fdaae1f",
 	})
 	StoppedNode = frontEnd(Row{
 		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
@@ -337,6 +338,7 @@ var (
 	StaticMaster = frontEnd(Row{
 		Name: "static-master", Checks: "master-kept",
 		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",
+		Manual: "releases.md#from-release-fdaae1f",
 	})
 	WideFault = frontEnd(Row{
 		Name: "wide-fault", Checks: availability + " jobs-repeat-only-near-faults",
@@ -353,6 +355,7 @@ var (
 		Name: "short-timeout", Checks: "applications-served",
 		Reason: "If the run shortens the nodes' timeout to a second or less, a request that has taken that long may get an error. " +
 			"Nobody need be served while a node is slow, and for ten seconds afterwards.",
+		Manual: "guarantees.md#failover",
 	})
 	FullDiskPause = frontEnd(Row{
 		Name: "full-disk-pause", Checks: "applications-served",
@@ -405,9 +408,11 @@ var (
 		Name: "closed-in-silence", Checks: "connections-kept",
 		Reason: "A blocked client may learn late that a silent host has closed its connection. TCP's backoff can take as long as the " +
 			"fault has lasted.",
+		Manual: "guarantees.md#availability",
 	})
 	LargePlanned = frontEnd(Row{
 		Name: "large-command-in-planned-work", Checks: "planned-pauses-short",
 		Reason: "A large command may take two seconds, because it also waits for memory behind other large commands.",
+		Manual: "limits.md#large-commands",
 	})
 )

@@ -44,6 +44,7 @@ var (
 	UnmetVoters = simulator(Row{
 		Name: "unmet-voters", Checks: "who-hears-nothing-stands",
 		Reason: "A restarted replica cannot campaign until another voter has recorded its start.",
+		Manual: "guarantees.md#failover",
 	})
 	SnapshotFreesSpace = simulator(Row{
 		Name: "snapshot-frees-space", Checks: "leaders-take-work",
@@ -299,6 +300,7 @@ var (
 		Name: "full-disk-without-controller", Checks: "minority-contained",
 		Reason: "In a static cluster, the partitions of a faulty node may refuse data for that node's disk, because only a controller " +
 			"leaves a disk behind. No built-in scenario keeps such a disk full for long enough, but a scenario file can.",
+		Manual: "releases.md#from-release-fdaae1f",
 	})
 	MemoryAtLimit = simulator(Row{
 		Name: "memory-at-limit", Checks: "availability minority-contained",
@@ -438,6 +440,7 @@ var (
 		Name: "old-repair", Checks: "ready-means-one-may-stop",
 		Reason: "Below feature level 4, a group need not tolerate a failure during its repair, because those releases drop the dead " +
 			"owner first.",
+		Manual: "releases.md#from-release-1a2c483",
 	})
 )
 
