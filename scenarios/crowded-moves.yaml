@@ -1,5 +1,5 @@
 name: crowded-moves
-claim: When many replicas have to move, each node receives a few at a time, most urgent first.
+claim: When many replicas have to move, each node receives a few at a time.
 duration: 10s
 cluster: {nodes: 4..5, partitions: 10..14, replication: 3}
 elastic: {start: members, grace: 3s, spare: 2}

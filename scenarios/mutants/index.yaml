@@ -962,16 +962,16 @@
   checks: [replicas-are-spread]
 - id: G04
   bug: moves start as soon as the target placement changes
-  scenarios: [crowded-moves]
-  checks: [moves-are-orderly]
+  package: kv/controller
+  checks: [TestJoinsTogetherCopyNothingTwice]
 - id: G05
   bug: a move adds several nodes at once
   scenarios: [crowded-moves]
   checks: [moves-are-orderly]
 - id: G06
   bug: the groups with the most healthy replicas move first
-  scenarios: [crowded-moves]
-  checks: [moves-are-orderly]
+  package: kv/internal/placement/planner
+  checks: [TestWeakestGroupsMoveFirst]
 - id: G07
   bug: moves from earlier rounds do not count towards a node's limit on incoming replicas
   scenarios: [crowded-moves]
@@ -982,8 +982,8 @@
   checks: [copies-are-kept]
 - id: G09
   bug: a move that takes too long is not cancelled
-  scenarios: [slow-moves]
-  checks: [moves-are-orderly]
+  package: kv/controller
+  checks: [TestQueuedMoveDoesNotTimeOut]
 - id: G10
   bug: the move timeout does not double, so a slow copy never finishes
   scenarios: [slow-moves]
@@ -1230,8 +1230,8 @@
   checks: [moves-are-orderly]
 - id: H09
   bug: a node that was too slow for a move immediately gets the next move
-  scenarios: [slow-moves]
-  checks: [moves-are-orderly]
+  package: kv/controller
+  checks: [TestQueuedMoveDoesNotTimeOut]
 - id: H24
   bug: a node that goes down during every move keeps its share
   scenarios: [elastic-drills]

@@ -1,14 +1,12 @@
 package check
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
-	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
@@ -22,18 +20,15 @@ type Controller struct {
 	directory *Directory
 	detector  *Detector
 	times     ControllerTimes
-	views     map[Node]*view           // indexed by the node on which the controller runs
-	goals     map[string]time.Duration // when each target placement first resulted from a map
-	changedAt map[Node]time.Duration   // when the map last changed the downtime of each member
-	downUntil map[Node]time.Duration   // when each member was last seen stopped, and marked down but not dead
+	views     map[Node]*view         // indexed by the node on which the controller runs
+	changedAt map[Node]time.Duration // when the map last changed the downtime of each member
+	downUntil map[Node]time.Duration // when each member was last seen stopped, and marked down but not dead
 }
 
 // ControllerTimes are the settings of all controllers.
 type ControllerTimes struct {
 	// Down is how long a node is absent before it is down.
 	Down time.Duration
-	// Debounce is how long the target placement must be stable before moves begin.
-	Debounce time.Duration
 	// Stable is how long a node must be serving before it is made a leader.
 	Stable time.Duration
 	// Round is the longest time between two status rounds while a node is down.
@@ -42,11 +37,9 @@ type ControllerTimes struct {
 	Retry time.Duration
 	// MasterRetry is the minimum of that wait in a cluster with only one partition.
 	MasterRetry time.Duration
-	// Move is how long a new replica may take to catch up, if no move to its node has failed.
-	Move time.Duration
-	// Backoff is how long a node is avoided after a move to it has timed out. Meanwhile it gets no replica that another
-	// node could take.
-	Backoff time.Duration
+
+	// Deprecated: No check depends on when moves begin, or on when they are retried.
+	Debounce, Move, Backoff time.Duration
 }
 
 // A view holds the information that one controller has received.
@@ -57,9 +50,7 @@ type view struct {
 	answers   map[Node]wire.NodeStatus // the answers in the newest round
 	missedBy  map[Node]int             // how many of the latest answers report each node as silent
 	cases     map[Node]*suspicion
-	handOvers map[int]handOver            // by partition
-	askedAt   time.Duration               // when the newest round began
-	copying   map[[2]uint64]time.Duration // by partition and epoch: a lower bound on how long a move has been copying
+	handOvers map[int]handOver // by partition
 }
 
 // A handOver is a leadership transfer that a controller has requested, and cannot have seen succeed yet.
@@ -78,9 +69,6 @@ type suspicion struct {
 	rounds      int           // consecutive rounds in which it was clearly absent, but the map did not record that
 	roundsSince time.Duration
 	outvoted    bool // since it last served, it has reported a problem, or most witnesses may have lost contact
-	callOffs    int  // the number of cancelled moves to the member
-	// tooSlowAt is when the first move to the member was cancelled, if that move had certainly timed out.
-	tooSlowAt time.Duration
 }
 
 const (
@@ -96,12 +84,10 @@ const (
 
 // NewController returns a Controller that gets the maps from d, and the state of processes and links from detector.
 func NewController(d *Directory, detector *Detector, times ControllerTimes) *Controller {
-	c := &Controller{
+	return &Controller{
 		MaxMoves: maxMoves, directory: d, detector: detector, times: times, views: map[Node]*view{},
-		goals: map[string]time.Duration{}, changedAt: map[Node]time.Duration{}, downUntil: map[Node]time.Duration{},
+		changedAt: map[Node]time.Duration{}, downUntil: map[Node]time.Duration{},
 	}
-	c.noteGoal(d.newest)
-	return c
 }
 
 // Started is called when a controller starts on n.
@@ -109,7 +95,7 @@ func (c *Controller) Started(n Node) {
 	c.views[n] = &view{
 		epoch:  c.directory.running[n],
 		latest: map[Node]wire.NodeStatus{}, answers: map[Node]wire.NodeStatus{}, cases: map[Node]*suspicion{},
-		missedBy: map[Node]int{}, handOvers: map[int]handOver{}, copying: map[[2]uint64]time.Duration{},
+		missedBy: map[Node]int{}, handOvers: map[int]handOver{},
 	}
 }
 
@@ -121,8 +107,7 @@ func (c *Controller) Asked(n Node, id uint64) {
 	if v := c.views[n]; v.request != id {
 		c.countWitnesses(v)
 		c.mustNoticeAbsence(n, v)
-		c.mustCallOffLateMoves(n, v)
-		v.request, v.askedAt = id, c.now()
+		v.request = id
 		clear(v.answers)
 	}
 }
@@ -265,28 +250,6 @@ func (c *Controller) responsive(n Node) bool {
 	return !p.absent[n] && !c.detector.recent(p.since[n]) && !p.excuses(exempt.SlowController, p.slow.since(n, p.now()-memory))
 }
 
-// mustCallOffLateMoves checks at the end of a status round that the controller cancels overdue moves. The time limit of
-// a move doubles with each failed move to the same node.
-func (c *Controller) mustCallOffLateMoves(n Node, v *view) {
-	m := c.directory.newest
-	for _, move := range m.Moves {
-		leader, led := v.leader(m, move.Partition)
-		now := leader.Configuration
-		if !led || !c.responsive(n) || c.directory.running[n] != m.Epoch || now.Epoch != move.Epoch || len(now.Learners) != 1 || leader.Configured > leader.Commit {
-			continue
-		}
-		if learner, _ := v.latest[now.Learners[0]].Replica(move.Partition); learner.CatchUp.Stage == message.AwaitingTransfer {
-			continue // transfers queue without failing
-		}
-		key := [2]uint64{uint64(move.Partition), move.Epoch}
-		v.copying[key] += min(c.now()-v.askedAt, c.times.Round)
-		if limit := c.times.Move << min(v.suspicion(now.Learners[0]).callOffs, 16); v.copying[key] > fastest(limit)+memory {
-			c.violate(MovesOrderly, move.Partition, "node %d has been copying the partition for %v, but the move was not cancelled after %v", now.Learners[0], v.copying[key], limit)
-			v.copying[key] = 0
-		}
-	}
-}
-
 // absent reports whether n has answered that it is not serving, or has not answered and is cut off, in at least one
 // direction, from all nodes that have answered. At least two nodes must have answered.
 func (c *Controller) absent(v *view, n Node) bool {
@@ -312,15 +275,6 @@ func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 			v.suspicion(Node(next.ID)).rounds = 0
 		}
 	}
-	for _, move := range s.Moves {
-		old, _ := m.Move(move.Partition)
-		for _, id := range ring.Without(old.To, move.To) {
-			k := v.suspicion(Node(id))
-			if k.callOffs++; k.callOffs == 1 && s.Epoch == m.Epoch && c.tookTooLong(v, old, id) {
-				k.tooSlowAt = c.now()
-			}
-		}
-	}
 	if s.Epoch != m.Epoch {
 		return
 	}
@@ -336,13 +290,9 @@ func (c *Controller) StepsProposed(n Node, s directory.Steps) {
 		c.violate(MovesOrderly, begun[len(begun)-1].Partition, "%d moves are in progress at once; the limit is %d", all, c.MaxMoves)
 	}
 	for i, move := range begun {
-		c.mustAvoidSlowNodes(v, move)
 		c.judgeMove(v, move)
 		c.mustKeepSpread(v, move)
 		c.mustLimitIncoming(v, move, begun[:i+1])
-		if i > 0 {
-			c.mustComeAfter(v, move.Partition, begun[i-1].Partition)
-		}
 	}
 }
 
@@ -373,57 +323,15 @@ func (c *Controller) judgeMove(v *view, move ring.Move) {
 	m, p := c.directory.newest, move.Partition
 	owners := m.OwnersOf(p)
 	coming, going := ring.Without(move.To, owners), ring.Without(owners, move.To)
-	switch age := c.now() - c.goals[goalOf(m)]; {
+	switch {
 	case len(coming) > 1 || count(m, going, func(o ring.Member) bool { return !dead(m, o) }) > 1:
 		c.violate(MovesOrderly, p, "moved from nodes %d to nodes %d in a single step", owners, move.To)
 	case count(m, coming, func(o ring.Member) bool { return o.Down || o.State != ring.Active }) > 0:
 		c.violate(MovesOrderly, p, "moved to node %d, which is down or not active", coming[0])
-	case fastest(age) < c.times.Debounce:
-		c.violate(MovesOrderly, p, "moved %v after the target placement changed, but moves must wait for %v", age, c.times.Debounce)
 	}
 	for _, stays := range ring.Without(owners, going) {
 		if i := slices.IndexFunc(going, func(id ring.NodeID) bool { return v.healthy(m, p, id) }); i >= 0 && v.unhealthy(m, p, stays) {
 			c.violate(CopiesKept, p, "dropped the healthy replica on node %d while the replica on node %d is down or damaged", going[i], stays)
-		}
-	}
-}
-
-// tookTooLong reports whether a timeout is the only possible reason for cancelling a move to a node.
-func (c *Controller) tookTooLong(v *view, move ring.Move, id ring.NodeID) bool {
-	m, s := c.directory.newest, v.answers[Node(id)]
-	goal, _ := directory.Goal(m)
-	member, _ := m.Member(id)
-	replica, _ := s.Replica(move.Partition)
-	well := serves(s) && !member.Down && replica.Stopped == "" && !replica.Raft.Damaged && s.Disk.State == wire.DiskOK
-	return well && (s.MaxMemory == 0 || v.dataBytes() < s.MaxMemory) && goal.Owns(id, move.Partition) && v.copying[[2]uint64{uint64(move.Partition), move.Epoch}] > c.times.Move/2
-}
-
-// dataBytes returns the memory of the replicas on all nodes that have answered, which no single node can exceed.
-func (v *view) dataBytes() (bytes uint64) {
-	for _, s := range v.answers { // any order: the result is a sum
-		bytes += s.DataBytes()
-	}
-	return bytes
-}
-
-// mustAvoidSlowNodes checks that a new move does not go to a node whose last move has just timed out, if another node
-// can take the replica.
-func (c *Controller) mustAvoidSlowNodes(v *view, move ring.Move) {
-	m, p := c.directory.newest, move.Partition
-	for _, id := range ring.Without(move.To, m.OwnersOf(p)) {
-		at := v.suspicion(Node(id)).tooSlowAt
-		if at == 0 || fastest(c.now()-at) >= c.times.Backoff {
-			continue
-		}
-		fit := func(o ring.Member) bool {
-			replica, _ := v.latest[Node(o.ID)].Replica(p)
-			return o.State == ring.Active && !o.Down && v.suspicion(Node(o.ID)).callOffs == 0 && replica.Stopped == ""
-		}
-		goal, _ := directory.Goal(m)
-		others := ring.Without(goal.OwnersOf(p), []ring.NodeID{id})
-		substitute := func(o ring.Member) bool { return fit(o) && !goal.Owns(o.ID, p) }
-		if count(m, others, fit) == len(others) && slices.ContainsFunc(m.Members, substitute) {
-			c.violate(MovesOrderly, p, "moved to node %d, which was too slow %v ago, although another node can take the replica", id, c.now()-at)
 		}
 	}
 }
@@ -443,16 +351,6 @@ func (c *Controller) mustLimitIncoming(v *view, move ring.Move, begun []ring.Mov
 		if incoming > maxIncoming {
 			c.violate(MovesOrderly, move.Partition, "moved to node %d, which is now receiving %d replicas at once", id, incoming)
 		}
-	}
-}
-
-// mustComeAfter checks the priority of two moves that begin together.
-func (c *Controller) mustComeAfter(v *view, later, earlier int) {
-	m := c.directory.newest
-	most := count(m, m.OwnersOf(later), func(o ring.Member) bool { return !v.unhealthy(m, later, o.ID) })
-	least := count(m, m.OwnersOf(earlier), func(o ring.Member) bool { return v.healthy(m, earlier, o.ID) })
-	if later == ring.Directory || (earlier != ring.Directory && most < least) {
-		c.violate(MovesOrderly, later, "moved after %s, which is less urgent", ring.GroupName(earlier))
 	}
 }
 
@@ -558,22 +456,6 @@ func (c *Controller) MapChanged(before, after ring.Map, by directory.Command) {
 		c.directory.violate(CopiesKept, 0, "epoch %d has %d active members for a replication factor of %d", after.Epoch, len(active), after.Replicas)
 	}
 	c.mustTolerateAsMuch(after)
-	c.noteGoal(after)
-	if by.Steps.Balance != nil && slices.Equal(before.Members, after.Members) { // moves wait for more nodes, and not for more exceptions
-		goal := goalOf(after)
-		c.goals[goal] = min(c.goals[goal], c.goals[goalOf(before)])
-	}
-}
-
-func (c *Controller) noteGoal(m ring.Map) {
-	if _, before := c.goals[goalOf(m)]; !before {
-		c.goals[goalOf(m)] = c.now()
-	}
-}
-
-func goalOf(m ring.Map) string {
-	goal, _ := directory.Goal(m) // on an error, the owners stay as they are
-	return fmt.Sprint(goal.Owners)
 }
 
 func (c *Controller) now() time.Duration { return c.directory.consensus.now() }

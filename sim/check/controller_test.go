@@ -26,7 +26,7 @@ type decisionTest struct {
 func newDecisionTest() *decisionTest {
 	s := &decisionTest{directoryTest: newDirectoryTest()}
 	s.directoryTest.change(func(m *ring.Map) { m.Level, m.Members[3].State = store.FirstLevel, ring.Active })
-	s.controller = check.NewController(s.Directory, s.detector, check.ControllerTimes{Down: time.Second, Debounce: time.Second})
+	s.controller = check.NewController(s.Directory, s.detector, check.ControllerTimes{Down: time.Second})
 	s.levels = check.NewLevels(s.Directory)
 	s.controller.Started(1)
 	s.MapAdopted(1, s.Map())
@@ -91,9 +91,6 @@ func TestDecisionChecks(t *testing.T) {
 	}{
 		{"one node for another", "", func(s test) { s.round(well); s.propose(move(1, 2, 4)) }},
 		{"two nodes go", check.MovesOrderly, func(s test) { s.round(well); s.propose(move(1, 4)) }},
-		{"the directory moves last", check.MovesOrderly, func(s test) {
-			s.propose(directory.Steps{Moves: []ring.Move{{To: []ring.NodeID{1, 2, 4}}, {Partition: ring.Directory, To: []ring.NodeID{1, 2, 4}}}})
-		}},
 		{"a damaged replica goes", "", func(s test) { s.round(damaged); s.propose(move(1, 2, 4)) }},
 		{"a damaged replica stays", check.CopiesKept, func(s test) { s.round(damaged); s.propose(move(1, 3, 4)) }},
 

@@ -574,12 +574,10 @@ const (
 	// A move never reduces a group's owners that are not dead, or its owners that are not down, below the replication factor. No
 	// healthy replica is dropped while an unhealthy replica stays.
 	CopiesKept = "copies-are-kept"
-	// MovesOrderly: moves change one replica at a time, most urgent first.
+	// MovesOrderly: moves change one replica at a time, and overload no node.
 	//
-	// A move adds at most one node, which is active and up, and drops at most one node that is not dead. It begins only after
-	// the target placement has been stable for a while. The directory group moves first, followed by the groups with the fewest
-	// healthy replicas. A node receives at most four replicas at a time. A move that takes too long is cancelled. A new member
-	// becomes active only when it is serving.
+	// A move adds at most one node, which is active and up, and drops at most one node that is not dead. A node receives at most
+	// four replicas at a time. A node that keeps failing holds up no move. A new member becomes active only when it is serving.
 	MovesOrderly = "moves-are-orderly"
 	// MovesFit: no move takes a node to its memory limit.
 	//
@@ -587,7 +585,8 @@ const (
 	MovesFit = "moves-fit-in-memory"
 	// MovesLeaveRoom: automatic moves leave headroom for writes.
 	//
-	// Healing and rebalancing fill no node beyond the documented share of its memory limit or disk space.
+	// A move that nobody has requested leaves a tenth of its destination's memory limit and disk space free, unless it relieves a
+	// node that lacks room, or its partition has no room for writes anyway.
 	MovesLeaveRoom = "moves-leave-room"
 	// BalanceSafe: exceptions preserve failure tolerance.
 	//

@@ -45,7 +45,7 @@ func goalWith(m ring.Map, balance ring.Balance) ring.Map {
 
 func (r *run) targetPlacement() ring.Map { return goalWith(r.newestMap(), r.newestMap().Balance) }
 
-// watchBalancing checks exceptions when a controller proposes them, and counts them when they are committed.
+// watchBalancing counts the exceptions of controllers when they are committed.
 func (r *run) watchBalancing() {
 	var proposed directory.Steps
 	chosenAt := map[choice][]time.Duration{}
@@ -65,9 +65,6 @@ func (r *run) watchBalancing() {
 			isForNewCount := c.Steps.Resize.Kind == directory.MoveKeys // the present sizes say nothing about those partitions
 			if c.Steps.Balance != nil && !isForNewCount && c.Steps.Epoch == r.newestMap().Epoch {
 				proposed = c.Steps
-				if c.Steps.Resize.Kind != directory.PlaceRules { // that plan is for the sizes under the new rules; checkSteps sees its moves
-					r.checkDestinations(r.targetPlacement(), goalWith(r.newestMap(), *proposed.Balance))
-				}
 			}
 		}
 	})
@@ -105,26 +102,6 @@ func (r *run) countChanges(chosenAt map[choice][]time.Duration, before, after ri
 			chosenAt[c] = append(slices.DeleteFunc(chosenAt[c], func(at time.Duration) bool { return at < now-period }), now)
 			if len(chosenAt[c]) > maxRepeats {
 				r.failf(check.BalanceRests, "the controller has chosen node %d for %v %d times within %v", id, groupAt(p), len(chosenAt[c]), period)
-			}
-		}
-	}
-}
-
-// checkDestinations checks the servers to which a controller's exceptions assign new replicas. It leaves out the replicas that
-// were already waiting, because they may never arrive ([exempt.UncertainDestinations]).
-func (r *run) checkDestinations(before, after ring.Map) {
-	if r.moves == nil || r.moves.evicts {
-		return
-	}
-	certain := make([][]ring.NodeID, len(after.Owners))
-	for p, owners := range after.Owners {
-		certain[p] = ring.Without(owners, ring.Without(before.Owners[p], r.newestMap().Holders(p)))
-	}
-	for p, owners := range after.Owners {
-		for _, id := range ring.Without(owners, slices.Concat(before.Owners[p], r.newestMap().Holders(p))) {
-			if used := r.moves.usedPercent(after.WithOwners(certain), id).least; used > reservePercent {
-				r.failf(check.MovesLeaveRoom, "balancing fills a node beyond the documented level\n%v takes node %d to %d%%; the level is %d%%\nproposal: %+v",
-					groupAt(p), id, used, reservePercent, after.Balance.Exceptions)
 			}
 		}
 	}

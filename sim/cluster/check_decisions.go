@@ -32,8 +32,8 @@ var controllerTimes = func() controller.Config {
 // expectedTimes are the same fractions of the documented times. They are not computed from the defaults, so the
 // checks notice a default that has changed.
 var expectedTimes = check.ControllerTimes{
-	Down: 2 * time.Second / 2, Round: 2 * time.Second / 2, Debounce: 3 * time.Second / 6, Stable: 10 * time.Second / 5,
-	Retry: time.Minute / 5, MasterRetry: 5 * time.Second / 5, Move: 5 * time.Minute / 15, Backoff: 15 * time.Minute / 90,
+	Down: 2 * time.Second / 2, Round: 2 * time.Second / 2, Stable: 10 * time.Second / 5,
+	Retry: time.Minute / 5, MasterRetry: 5 * time.Second / 5,
 }
 
 func (o *monitor) watchDecisions() *decisions {

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// This file checks the moves that no operator has asked for. It measures the committed data, and uses neither the nodes'
-// reports nor the controller's reasons.
+// This file checks that the moves which no operator has asked for leave room for writes. It measures the committed data, and uses
+// neither the nodes' reports nor the controller's reasons.
 
 // reportAge is how outdated a controller's knowledge of a node may be.
 //
@@ -29,10 +29,6 @@ type moveWatch struct {
 	run *run
 	// sizes holds the recent sizes of each group, in order.
 	sizes map[check.Group][]sizeSample
-	// copies is the most replicas that each partition has had, up to the replication factor.
-	copies map[int]int
-	// dropped holds the dead owners that a partition has dropped, until it has all its replicas again.
-	dropped map[int][]ring.NodeID
 	// evicts is set once the cluster is a cache, which frees memory by itself.
 	evicts bool
 }
@@ -50,14 +46,12 @@ func (r *run) watchMoves() {
 	if r.plan.Limits.Memory+r.plan.Volume() == 0 {
 		return
 	}
-	w := &moveWatch{run: r, sizes: map[check.Group][]sizeSample{}, copies: map[int]int{}, dropped: map[int][]ring.NodeID{}}
+	w := &moveWatch{run: r, sizes: map[check.Group][]sizeSample{}}
 	r.moves = w
 	r.world.Observe(sim.KindsOf(sim.Shown, sim.Sent), func(e *sim.Event) {
 		switch m := e.Message.(type) {
 		case Applied:
 			w.recordSize(check.Group(m.Group))
-		case MapChange:
-			w.recordOwners(m)
 		case message.Request:
 			if e.From.Name == controller.Name && e.To == peerOf(e.Node, ring.Directory) {
 				c, _ := directory.DecodeCommand(m.Body) // an invalid command has no steps
@@ -65,18 +59,6 @@ func (r *run) watchMoves() {
 			}
 		}
 	})
-}
-
-func (w *moveWatch) recordOwners(c MapChange) {
-	for p, owners := range c.After.Owners {
-		w.copies[p] = min(max(w.copies[p], len(owners)), c.After.Replicas)
-		switch {
-		case len(owners) >= c.After.Replicas:
-			delete(w.dropped, p)
-		case p < len(c.Before.Owners) && len(owners) < len(c.Before.Owners[p]):
-			w.dropped[p] = append(w.dropped[p], ring.Without(c.Before.Owners[p], owners)...)
-		}
-	}
 }
 
 // recordSize is called before a replica applies an entry.
@@ -161,7 +143,7 @@ func (w *moveWatch) diskPercent(m ring.Map, id ring.NodeID) (held sizeRange) {
 // checkSteps checks the moves of a proposal. The directory group ignores a proposal that is based on an outdated map.
 func (w *moveWatch) checkSteps(steps directory.Steps) {
 	before := w.run.newestMap()
-	if steps.Epoch != before.Epoch || w.evicts {
+	if steps.Epoch != before.Epoch || w.evicts { // see [exempt.EvictingDestinations]
 		return
 	}
 	m := before
@@ -173,54 +155,46 @@ func (w *moveWatch) checkSteps(steps directory.Steps) {
 		m.Moves = append(slices.Clone(m.Moves), move)
 		slices.SortFunc(m.Moves, func(a, b ring.Move) int { return a.Partition - b.Partition })
 		for _, id := range ring.Without(move.To, m.Owners[p]) {
-			if !w.isRequested(m, p, id) {
-				w.checkCapacity(m, move, id)
+			if !mayBeRequested(m, move, id) {
+				w.checkHeadroom(m, move, id)
 			}
 		}
 	}
 }
 
-// isRequested reports whether a move of partition p serves a drain, a removal, a replacement or a higher replication factor.
-func (w *moveWatch) isRequested(m ring.Map, p int, destination ring.NodeID) bool {
+// mayBeRequested reports whether a move may serve a drain, a removal, a replacement or a higher replication factor.
+func mayBeRequested(m ring.Map, move ring.Move, destination ring.NodeID) bool {
 	newcomer, _ := m.Member(destination)
-	return w.copies[p] < m.Replicas || slices.ContainsFunc(slices.Concat(m.Owners[p], w.dropped[p]), func(id ring.NodeID) bool {
-		owner, isMember := m.Member(id)
-		return !isMember || owner.State != ring.Active || id == newcomer.Replaces
-	})
+	owners := m.Owners[move.Partition]
+	isLost := func(member ring.Member) bool { return member.State == ring.Active && m.Dead(member) }
+	isVacated := func(id ring.NodeID) bool {
+		owner, _ := m.Member(id)
+		return owner.State != ring.Active || id == newcomer.Replaces
+	}
+	return slices.ContainsFunc(owners, isVacated) || (len(move.To) > len(owners) && !slices.ContainsFunc(m.Members, isLost))
 }
 
-// checkCapacity checks the destination of an automatic move, which the map includes.
-func (w *moveWatch) checkCapacity(m ring.Map, move ring.Move, id ring.NodeID) {
-	require := func(purpose, resource string, used sizeRange, level int) {
-		if used.least > level {
-			w.run.failf(check.MovesLeaveRoom, "%s fills a node beyond the documented level\n%v takes node %d to %d%% of its %s; the level is %d%%",
-				purpose, groupAt(move.Partition), id, used.least, resource, level)
+// checkHeadroom checks the destination of an automatic move, which the map includes.
+func (w *moveWatch) checkHeadroom(m ring.Map, move ring.Move, id ring.NodeID) {
+	level, takesWrites := reservePercent, false
+	for _, o := range m.Owners[move.Partition] {
+		switch owner, _ := m.Member(o); {
+		case owner.Failing():
+		case w.hasRoom(m, o):
+			takesWrites = true
+		case !slices.Contains(move.To, o): // the move relieves that server
+			level = 100
 		}
 	}
-	owners := m.Owners[move.Partition]
-	survivors := slices.DeleteFunc(slices.Clone(owners), func(o ring.NodeID) bool {
-		owner, _ := m.Member(o)
-		return owner.Down || owner.LeftBehind
-	})
-	hasCapacity := func(o ring.NodeID) bool {
-		isHealthy := w.run.runs(o) && w.run.world.Up(actors.NodeID(o)) && len(w.run.disks[actors.NodeID(o)].InForce()) == 0
-		return isHealthy && w.memoryPercent(m, o).most < healedPercent && w.diskPercent(m, o).most < healedPercent-diskMargin
+	if used := w.usedPercent(m, id).least; used > level && takesWrites {
+		w.run.failf(check.MovesLeaveRoom, "an automatic move takes a node's room for writes\n%v fills node %d to %d%% on its way from nodes %d to nodes %d",
+			groupAt(move.Partition), id, used, m.Owners[move.Partition], move.To)
 	}
-	isException := func(e ring.Exception) bool { return e.Partition == move.Partition && e.To == id && !e.Leads() }
-	switch {
-	case len(survivors) == len(move.To) && len(owners) == len(move.To) && slices.ContainsFunc(m.Balance.Exceptions, isException):
-		require("an exception", "memory limit or disk space", w.usedPercent(m, id), reservePercent)
-	case len(move.To) == len(owners) && slices.Contains(survivors, ring.Without(owners, move.To)[0]):
-		level := reservePercent
-		for _, o := range owners { // a move may relieve a fuller server
-			level = max(level, min(w.memoryPercent(m, o).most, 100))
-		}
-		require("rebalancing", "memory limit", w.memoryPercent(m, id), level)
-	case slices.Contains(w.dropped[move.Partition], id) && !slices.ContainsFunc(m.Members, m.Dead):
-		// A group of three would have kept this server, which would then catch up without any level.
-		require("the return of a replica", "memory limit", w.memoryPercent(m, id), 100)
-	case slices.ContainsFunc(survivors, hasCapacity): // otherwise the partition has no capacity for writes anyway
-		require("healing", "memory limit", w.memoryPercent(m, id), healedPercent)
-		require("healing", "disk space for data", w.diskPercent(m, id), healedPercent)
-	}
+}
+
+// hasRoom reports whether a server certainly has room for writes.
+func (w *moveWatch) hasRoom(m ring.Map, id ring.NodeID) bool {
+	r, n := w.run, actors.NodeID(id)
+	isHealthy := r.runs(id) && r.world.Up(n) && len(r.disks[n].InForce()) == 0
+	return isHealthy && w.memoryPercent(m, id).most < healedPercent && w.diskPercent(m, id).most < healedPercent-diskMargin
 }

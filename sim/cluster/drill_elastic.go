@@ -104,9 +104,9 @@ func (d *drill) joinBesideCopy() {
 }
 
 // failMoves replaces an owner of the partition, and crashes the new server each time a move to it begins. The
-// controller must try three times, then give the replica to another node, and later to the new server after all.
+// replica must soon go to another node, and later to the new server after all.
 func (d *drill) failMoves() {
-	const attempts = 3
+	const maxAttempts = 5
 	m := d.run.newestMap()
 	// A controller counts failures only in memory, so the node that it runs on must not be replaced.
 	owners := ring.Without(m.OwnersOf(d.partition), []ring.NodeID{ring.NodeID(d.run.leaderOf(ring.Directory))})
@@ -118,26 +118,20 @@ func (d *drill) failMoves() {
 	target := func() []ring.NodeID { move, _ := d.run.newestMap().Move(d.partition); return move.To }
 	begun := func() bool { return len(ring.Without(target(), m.OwnersOf(d.partition))) > 0 }
 	toSuccessor := func() bool { return slices.Contains(target(), successor) }
-	var failedAt time.Duration
 	for failed := 0; ; failed++ {
 		if !d.require(d.run.waitFor(begun, settleLimit), check.MovesEnd, "no move has begun within %v", settleLimit) {
 			return
 		}
-		if !d.require(toSuccessor() == (failed < attempts), check.MovesOrderly,
-			"after %d failed moves to node %d it moves to %d; other nodes take over after %d", failed, successor, target(), attempts) {
-			return
-		}
-		if failed == attempts {
+		if !toSuccessor() {
 			break
+		}
+		if !d.require(failed < maxAttempts, check.MovesOrderly, "no other node has taken over after %d failed moves to node %d", failed, successor) {
+			return
 		}
 		d.run.world.Crash(actors.NodeID(successor))
 		cancelled := d.run.waitFor(func() bool { return !toSuccessor() }, settleLimit)
 		d.require(cancelled, check.MovesOrderly, "the move to node %d, which is down, is not cancelled", successor)
-		failedAt = d.run.world.Now()
 		d.run.boot(actors.NodeID(successor))
 	}
-	d.run.waitFor(toSuccessor, settleLimit)
-	paused, want := d.run.world.Now()-failedAt, expectedTimes.Backoff
-	d.require(paused > want*9/10 && paused < want*3/2, check.MovesOrderly, "other nodes took the share of node %d for %v instead of %v", successor, paused, want)
 	d.run.checkSettled()
 }

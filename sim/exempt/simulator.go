@@ -14,7 +14,7 @@ var (
 		Manual: "leaders.md#slow-disks",
 	})
 	SlowController = simulator(Row{
-		Name: "slow-controller", Checks: "the-absent-are-called-down moves-are-orderly",
+		Name: "slow-controller", Checks: "the-absent-are-called-down",
 		Reason: "A controller on a slow node need not act in time, until 4 s after the cause ends.",
 		Manual: "leaders.md#slow-disks",
 	})
@@ -623,10 +623,9 @@ var (
 		Name: "repeated-choice", Checks: "balance-rests", Placement: true,
 		Reason: "A new controller may repeat a choice once, and the count starts again when the number of groups changes.",
 	})
-	UncertainDestinations = simulator(Row{
-		Name: "uncertain-destinations", Checks: "moves-leave-room", Placement: true,
-		Reason: "The destinations of balancing are not checked in a cluster that evicts keys. Replicas that were already waiting do not " +
-			"count, because they may never arrive.",
+	EvictingDestinations = simulator(Row{
+		Name: "evicting-destinations", Checks: "moves-leave-room", Placement: true,
+		Reason: "Moves are not judged in a cluster that evicts keys, because its nodes are full on purpose.",
 	})
 	LateMemoryReports = simulator(Row{
 		Name: "late-memory-reports", Checks: "moves-fit-in-memory", Placement: true,

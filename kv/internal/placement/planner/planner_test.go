@@ -154,6 +154,20 @@ func TestLostCopyTakesTheDestinationOfAHopelessMove(t *testing.T) {
 	}
 }
 
+func TestWeakestGroupsMoveFirst(t *testing.T) {
+	w := newModel(t, 1, "------", 16, 3)
+	w.kill(w.m.DirectoryOwners[0])
+	w.join("", capacity, 0)
+	steps := w.planner.Plan(w.state()).Steps
+	var healthy []int
+	for _, step := range steps[1:] {
+		healthy = append(healthy, len(step.Group.Healthy))
+	}
+	if first := steps[0].Group.Partition; first != ring.Directory || !slices.IsSorted(healthy) || healthy[0] == healthy[len(healthy)-1] {
+		t.Errorf("group %d moves first, and the others have %v healthy replicas", first, healthy)
+	}
+}
+
 func TestCheckChange(t *testing.T) {
 	for want, change := range map[string]func(w *model, to ring.NodeID){
 		"<nil>":                         func(*model, ring.NodeID) {},
