@@ -103,8 +103,9 @@ type Controller struct {
 	examinedEpoch uint64
 	// handoverSince is when this controller first saw the map's outgoing master.
 	handoverSince time.Duration
-	// reportedWithheld is what the node was last sent.
+	// reportedWithheld and reportedBacklog are what the node was last sent.
 	reportedWithheld Withheld
+	reportedBacklog  wire.Backlog
 	// reservations are sent with the next status requests.
 	reservations map[ring.NodeID]wire.Reservation
 
@@ -143,6 +144,10 @@ func (c *Controller) Receive(ctx actors.Context, from actors.Ref, m actors.Messa
 		c.ask(ctx)
 	case ring.Map:
 		if m.OnlyArchiveDiffers(c.m) {
+			if backlog := c.reportedBacklog; backlog.Epoch == c.m.Epoch {
+				backlog.Epoch = m.Epoch
+				c.reportBacklog(ctx, backlog)
+			}
 			c.m = m // for the epoch of the next steps
 			return
 		}
@@ -290,6 +295,7 @@ func (c *Controller) decide(ctx actors.Context) {
 			r.followRules()
 			r.balanceGrowth()
 		}
+		r.reportBacklog(ctx, r.backlog())
 	} else {
 		r.propose(directory.Command{Kind: directory.Bootstrap, Map: c.m})
 	}

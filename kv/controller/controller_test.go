@@ -30,6 +30,7 @@ type model struct {
 	m          ring.Map
 	groups     map[int]*raft.Status // the status of each group, as its leader reports it
 	waits      Waits
+	backlog    wire.Backlog
 	compared   map[int]raft.Index // the entry of each group's newest comparison
 	// New replicas on the node full never catch up. Leadership transfers to the node unelectable always fail.
 	full, unelectable raft.ID
@@ -109,6 +110,8 @@ func (w *model) deliver(m actors.Message) {
 			}
 		case Waits:
 			w.waits = m
+		case wire.Backlog:
+			w.backlog = m
 		}
 	}
 }
@@ -218,6 +221,30 @@ func TestJoinsTogetherCopyNothingTwice(t *testing.T) {
 	w.run(time.Minute)
 	if w.m.Epoch != epoch || w.rounds-rounds != 6 {
 		t.Errorf("a minute without work had %d epochs and %d rounds", w.m.Epoch-epoch, w.rounds-rounds)
+	}
+}
+
+func TestBacklogFollowsTheMap(t *testing.T) {
+	w := newModel(t, "", "", "")
+	w.inspect = func(before ring.Map) {
+		if before.Members[len(before.Members)-1].State == ring.Joining {
+			w.inspect = nil
+			w.deliver(wire.NodeStatus{}) // the rest of the round that has made the node active
+			if !w.backlog.Undecided {
+				t.Errorf("while a node joins, the backlog is %+v", w.backlog)
+			}
+		}
+	}
+	w.join("")
+	w.run(time.Second)
+	if len(w.backlog.Groups) == 0 || w.backlog.Undecided {
+		t.Errorf("before the moves, the backlog is %+v", w.backlog)
+	}
+	w.run(time.Minute)
+	w.command(directory.Command{Kind: directory.RecordArchive, Time: 1}) // it starts no round
+	w.run(2 * time.Millisecond)
+	if w.backlog.Epoch != w.m.Epoch || len(w.backlog.Groups) > 0 || w.backlog.Undecided {
+		t.Errorf("at rest in epoch %d, the backlog is %+v", w.m.Epoch, w.backlog)
 	}
 }
 

@@ -108,6 +108,21 @@ func (r *round) balanceGrowth() {
 	}
 }
 
+// backlog returns what remains to be done for the round's map.
+func (r *round) backlog() wire.Backlog {
+	backlog := r.state.Backlog()
+	backlog.Undecided = r.noGoal != nil || r.statesChange || r.steps.Balance != nil
+	return backlog
+}
+
+// reportBacklog sends a backlog to the controller's node if it has changed.
+func (c *Controller) reportBacklog(ctx actors.Context, backlog wire.Backlog) {
+	if !reflect.DeepEqual(backlog, c.reportedBacklog) {
+		c.reportedBacklog = backlog
+		ctx.Send(actors.Ref{Node: ctx.Self().Node, Name: wire.Name}, backlog)
+	}
+}
+
 // reportWithheld sends the round's withheld replicas to the controller's node if they have changed.
 func (r *round) reportWithheld() {
 	if reflect.DeepEqual(r.withheld, r.reportedWithheld) {

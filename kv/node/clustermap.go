@@ -33,6 +33,7 @@ type directoryState struct {
 	leads             bool // the controller runs here
 	waits             controller.Waits
 	withheld          controller.Withheld
+	backlog           wire.Backlog
 	storedLevel       uint64 // the feature level of the newest map on disk
 }
 
@@ -239,7 +240,7 @@ func (n *Node) directoryLeaderChanged(ctx actors.Context, leader raft.ID) {
 		for _, id := range n.silent {
 			ctx.Send(ref, controller.Liveness{Node: ring.NodeID(id), Silent: true})
 		}
-		n.directory.waits, n.directory.withheld = nil, nil
+		n.directory.waits, n.directory.withheld, n.directory.backlog = nil, nil, wire.Backlog{}
 	case !leads && n.directory.leads:
 		ctx.Stop(n.local(controller.Name))
 	}

@@ -69,6 +69,7 @@ var pinned = []struct {
 		"09" + "82030b" + "5a09" + "0a05726f756e64" + "1802",
 	},
 	{
+		wire.NodeStatus{Backlog: wire.Backlog{Epoch: 9, Undecided: true, Groups: []wire.UnsettledGroup{{}, {Partition: ring.Directory, Incoming: 2, Outgoing: 1}}}},
 		wire.NodeStatus{Withheld: []wire.Withheld{{Node: 5, Partitions: []int{0, 7}, Memory: 1, Disk: 2, NeededLimit: 3}}},
 		"09" + "f2060c" + "0805" + "12020007" + "1801" + "2002" + "2803",
 	},

@@ -195,6 +195,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.receiveUpgrade(ctx, from, m)
 	case controller.Waits:
 		n.directory.waits = m
+	case wire.Backlog:
+		n.directory.backlog = m
 	case controller.Withheld:
 		n.directory.withheld = m
 	case message.TransferRequest:

@@ -185,7 +185,7 @@ func (n *Node) status() wire.NodeStatus {
 	}
 	s.ArchiveCover = n.archiveCover(s.Disk)
 	if n.directory.leads {
-		s.Waits, s.Withheld = n.directory.waits, n.directory.withheld
+		s.Waits, s.Withheld, s.Backlog = n.directory.waits, n.directory.withheld, n.directory.backlog
 	}
 	return s
 }

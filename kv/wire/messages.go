@@ -186,6 +186,8 @@ type NodeStatus struct {
 	Waits []Wait
 	// Withheld is also set only on that leader, and has at most one element for each member.
 	Withheld []Withheld
+	// Backlog is also set only on that leader, once its controller has examined the cluster.
+	Backlog Backlog
 	// Disk describes the volume of the data directory.
 	Disk DiskStatus
 	// Users is the number of users that the node knows, not counting an unchanged default user. UsersVersion is
@@ -379,6 +381,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	for _, w := range s.Withheld {
 		b = field.AppendElement(b, 110, w.appendTo(nil))
 	}
+	b = field.AppendBytes(b, 111, s.Backlog.appendTo(nil))
 	b = field.AppendBool(b, 120, s.Scanned)
 	b = field.AppendNumber(b, 24, s.MaxMemory)
 	b = field.AppendNumber(b, 96, uint64(s.CacheLossAge))
@@ -458,6 +461,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 		case 110:
 			d.Check(len(s.Withheld) < ring.MaxMembers)
 			s.Withheld = append(s.Withheld, readWithheld(&d))
+		case 111:
+			s.Backlog = readBacklog(&d)
 		case 17:
 			s.Full = d.Bool()
 		case 45:

@@ -131,6 +131,6 @@ func (v View) CheckBalance(b ring.Balance) (changes []BalanceChange, _ error) {
 // Balanced returns the view with the exceptions that automatic balancing would add for replicas, if it is on.
 func (v View) Balanced() View {
 	rest := v.Predict().After
-	v.Balance, v.Goal = rest.Balance, rest.Goal
+	v.Balance, v.Goal, v.hasActualMap = rest.Balance, rest.Goal, false
 	return v
 }

@@ -42,6 +42,8 @@ type View struct {
 	lagging map[ring.NodeID][]int
 	// observedAt is when the nodes were asked. It is zero unless the view is from [Observe] or Examine.
 	observedAt time.Time
+	// hasActualMap says that the map is the cluster's own, and not a map that a caller has assumed.
+	hasActualMap bool
 }
 
 // Observe asks all members for their status, including the members that it discovers through their answers.
@@ -56,7 +58,9 @@ func Observe(ctx context.Context, nodes Nodes) View {
 	}
 	m := nodes.Map().Map
 	Ask(ctx, nodes, ring.Without(MemberIDs(m), MemberIDs(first)), answers)
-	return View{Answers: answers, observedAt: time.Now()}.WithMap(m)
+	v := View{Answers: answers, observedAt: time.Now()}.WithMap(m)
+	v.hasActualMap = true
+	return v
 }
 
 // Ask queries the nodes concurrently, so that a node that is down does not use up the others' timeout.
@@ -87,7 +91,7 @@ func MemberIDs(m ring.Map) (ids []ring.NodeID) {
 
 // WithMap returns a view with the same answers and another map.
 func (v View) WithMap(m ring.Map) View {
-	v.Map, v.Goal, v.NoGoal = m, m, nil
+	v.Map, v.Goal, v.NoGoal, v.hasActualMap = m, m, nil, false
 	if m.Bootstrapped() {
 		v.Goal, v.NoGoal = directory.Goal(m)
 	}
@@ -146,6 +150,19 @@ func (v View) GroupsWhere(is func(p int) bool) (groups []int) {
 
 // waits returns what the controller reports that it is waiting for.
 func (v View) waits() []wire.Wait { return v.Answers[v.Leader(ring.Directory)].Waits }
+
+// Backlog returns what remains until the replicas have settled. The controller knows best, because its release may place replicas
+// differently. The planner runs locally only for an assumed map, an older release, or a directory group without a leader.
+func (v View) Backlog() wire.Backlog {
+	backlog := v.Answers[v.Leader(ring.Directory)].Backlog
+	if backlog.Epoch != 0 && v.hasActualMap {
+		backlog.Undecided = backlog.Undecided || backlog.Epoch != v.Epoch
+		return backlog
+	}
+	backlog = planner.State{Survey: v.survey(), Goal: v.Goal}.Backlog()
+	backlog.Undecided = v.NoGoal != nil
+	return backlog
+}
 
 // An Obstacle keeps groups from working, or from moving to where they belong.
 type Obstacle struct {

@@ -79,17 +79,8 @@ func untilChanged(changes []status.BalanceChange) func(clusterView) backlog {
 		isChanged := slices.ContainsFunc(changes, func(c status.BalanceChange) bool { return c.Partition == p })
 		return p != ring.Directory && (isChanged || len(changes) == 0)
 	}
-	return func(v clusterView) (b backlog) {
-		for _, p := range v.GroupsWhere(concerned) {
-			if !ring.SameNodes(v.Holders(p), v.Goal.Owners[p]) || !ring.SameNodes(v.Owners[p], v.Goal.Owners[p]) {
-				b.replicas += max(len(ring.Without(v.Goal.Owners[p], v.Owners[p])), 1)
-			}
-		}
-		if b.replicas > 0 {
-			b.activity = v.untilPlaced().activity
-			return b
-		}
-		return cmp.Or(v.withMap(v.Goal).untilLeadersPlaced(concerned), v.findCanceled(changes))
+	return func(v clusterView) backlog {
+		return cmp.Or(v.untilGroupsPlaced(concerned), v.untilLeadersPlaced(concerned), v.findCanceled(changes))
 	}
 }
 
@@ -115,5 +106,5 @@ func (v clusterView) hasArrived(c status.BalanceChange) bool {
 		return true
 	}
 	// A reset may return leadership to a node that does not take it, such as an avoided node.
-	return !c.Manual && v.Goal.Owners[c.Partition][0] == c.To
+	return !c.Manual && v.Owners[c.Partition][0] == c.To
 }

@@ -31,6 +31,7 @@ type scriptedCluster struct {
 	holding     ring.NodeID
 	behind, cut ring.NodeID // cut hears no other node
 	waits       []wire.Wait
+	backlog     wire.Backlog
 	// If later is not nil, it is called once, after the time laterAt.
 	later   func(*scriptedCluster)
 	laterAt time.Time
@@ -76,7 +77,7 @@ func (c *scriptedCluster) StatusWithSizes(ctx context.Context, node actors.NodeI
 }
 
 func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.NodeStatus, error) {
-	id, s := ring.NodeID(node), wire.NodeStatus{ID: node, Recovered: true, Waits: c.waits}
+	id, s := ring.NodeID(node), wire.NodeStatus{ID: node, Recovered: true, Waits: c.waits, Backlog: c.backlog}
 	if slices.Contains(c.silent, id) {
 		return s, client.ErrUnavailable
 	}
@@ -317,6 +318,34 @@ func TestAdminVerbs(t *testing.T) {
 }
 
 // With --json, standard output holds exactly one object, even if the wait fails.
+// A cluster of another release may place its replicas differently.
+func TestWaitBelievesTheCluster(t *testing.T) {
+	for _, c := range []struct {
+		name       string
+		isReplaced bool // this release would move replicas
+		reported   wire.Backlog
+		want       backlog
+	}{
+		{"settled elsewhere", true, wire.Backlog{Epoch: 2}, backlog{}},
+		{"no report", true, wire.Backlog{}, backlog{replicas: 3, activity: "the next moves are about to begin"}},
+		{"moves remain", false, wire.Backlog{Epoch: 2, Groups: []wire.UnsettledGroup{{Incoming: 2}}}, backlog{replicas: 2, activity: "the next moves are about to begin"}},
+		{"an outdated report", false, wire.Backlog{Epoch: 1}, backlog{activity: "the controller is examining the cluster"}},
+	} {
+		cluster := newScriptedCluster(t)
+		cluster.backlog = c.reported
+		if c.isReplaced {
+			cluster.m.Members[3].State = ring.Draining
+		}
+		v := observe(t.Context(), cluster)
+		if got := v.untilSettled(0); got != c.want {
+			t.Errorf("%s: got %+v, want %+v", c.name, got, c.want)
+		}
+		if got := v.withMap(v.Map).untilPlaced(); (got != backlog{}) != c.isReplaced {
+			t.Errorf("%s: a dry run got %+v", c.name, got)
+		}
+	}
+}
+
 func TestAdminJSON(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out, errs strings.Builder

@@ -44,6 +44,7 @@ func TestSubcommandsReportALaggingReplica(t *testing.T) {
 	c.Layout.Epoch, c.Layout.DirectoryOwners = 2, c.Layout.Owners[0]
 	for id, s := range c.Answers {
 		s.Directory = message.Status{Group: wire.DirectoryGroup, Raft: s.Replicas[0].Raft}
+		s.Backlog.Epoch = c.Layout.Epoch
 		c.Answers[id] = s
 	}
 	for _, id := range c.Layout.Owners[0][:2] {

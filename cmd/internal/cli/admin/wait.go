@@ -12,6 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -96,21 +97,42 @@ func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 }
 
 // untilPlaced returns what remains until all replicas are on their assigned nodes.
-func (v clusterView) untilPlaced() (b backlog) {
-	for p, owners := range v.Owners {
-		b.replicas += max(len(ring.Without(v.Goal.Owners[p], owners)), len(ring.Without(owners, v.Goal.Owners[p])))
-	}
-	misplaced := b.replicas > 0 || v.NoGoal != nil || !ring.SameNodes(v.DirectoryOwners, v.Goal.DirectoryOwners)
-	switch {
+func (v clusterView) untilPlaced() backlog {
+	switch b := v.untilGroupsPlaced(anyGroup); {
 	case !v.Bootstrapped():
-		b.activity = "the directory group has not started: see 'understudy upgrade'"
+		return backlog{replicas: b.replicas, activity: "the directory group has not started: see 'understudy upgrade'"}
 	case v.Leader(ring.Directory) == 0:
-		b.activity = "the directory group has no leader"
+		return backlog{replicas: b.replicas, activity: "the directory group has no leader"}
+	default:
+		return b
+	}
+}
+
+// untilGroupsPlaced returns what the cluster has yet to do for the replicas of the concerned groups.
+func (v clusterView) untilGroupsPlaced(concerned func(p int) bool) (b backlog) {
+	remaining := v.Backlog()
+	var groups []int
+	onlyOrderChanges := true
+	for _, g := range remaining.Groups {
+		if !concerned(g.Partition) {
+			continue
+		}
+		groups, onlyOrderChanges = append(groups, g.Partition), onlyOrderChanges && g.Incoming+g.Outgoing == 0
+		if g.Partition != ring.Directory {
+			b.replicas += max(g.Incoming, g.Outgoing)
+		}
+	}
+	switch {
+	case len(groups) == 0 && !remaining.Undecided:
 	case len(v.Moves) > 0:
 		b.activity = v.ActiveMoves()[0].String()
-	case misplaced && len(v.Obstacles()) > 0:
+	case len(v.Obstacles()) > 0:
 		b.activity = v.Obstacles()[0].String()
-	case misplaced:
+	case len(groups) == 0:
+		b.activity = "the controller is examining the cluster"
+	case onlyOrderChanges:
+		b.activity = "rebalancing leaders: " + status.GroupNames(groups)
+	default:
 		b.activity = "the next moves are about to begin"
 	}
 	return b
@@ -140,11 +162,11 @@ func (v clusterView) untilVacated(nodes []ring.NodeID, state ring.State) (b back
 // a removed node held.
 func (v clusterView) untilReplicated(affected func(p int) bool) (b backlog) {
 	short := v.GroupsWhere(func(p int) bool {
-		missing := len(v.Goal.OwnersOf(p)) - len(v.OwnersOf(p))
-		if p != ring.Directory {
-			missing = v.Replicas - len(v.Owners[p])
-			b.replicas += max(missing, 0)
+		if p == ring.Directory {
+			return slices.ContainsFunc(v.Backlog().Groups, func(g wire.UnsettledGroup) bool { return g.Partition == p && g.Incoming > g.Outgoing })
 		}
+		missing := max(v.Replicas-len(v.Owners[p]), 0)
+		b.replicas += missing
 		return missing > 0
 	})
 	if len(short) > 0 {
@@ -232,5 +254,5 @@ func (v clusterView) untilSettled(expected int) backlog {
 	if up < expected {
 		return backlog{activity: fmt.Sprintf("%d of %d nodes are up", up, expected)}
 	}
-	return v.withMap(v.Goal).untilLeadersPlaced(anyGroup)
+	return v.untilLeadersPlaced(anyGroup)
 }

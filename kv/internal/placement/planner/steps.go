@@ -94,6 +94,25 @@ func (p *Planner) Plan(s State) Plan {
 	}
 }
 
+// needsSteps reports whether the group p is moving, or has yet to gain or lose a replica.
+func (s State) needsSteps(p int) bool {
+	owners := s.Map.OwnersOf(p)
+	_, moving := s.Map.Move(p)
+	return moving || len(s.going(p, owners)) > 0 || len(owners) != len(s.Goal.OwnersOf(p))
+}
+
+// Backlog returns the groups that plans have yet to change. It does not need the ledger.
+func (s State) Backlog() wire.Backlog {
+	backlog := wire.Backlog{Epoch: s.Map.Epoch}
+	for p := range s.Map.Groups() {
+		if owners, goal := s.Map.OwnersOf(p), s.Goal.OwnersOf(p); s.needsSteps(p) || !slices.Equal(owners, goal) {
+			g := wire.UnsettledGroup{Partition: p, Incoming: len(ring.Without(goal, owners)), Outgoing: len(ring.Without(owners, goal))}
+			backlog.Groups = append(backlog.Groups, g)
+		}
+	}
+	return backlog
+}
+
 // findTasks returns the groups that differ from the goal, and a plan for the other groups.
 func (d *decision) findTasks() (tasks []task, settled Plan) {
 	for p := range d.Map.Groups() {
@@ -102,7 +121,7 @@ func (d *decision) findTasks() (tasks []task, settled Plan) {
 		if moving {
 			owners = move.To
 		}
-		if moving || len(d.going(p, owners)) > 0 || len(owners) != len(d.Goal.OwnersOf(p)) {
+		if d.needsSteps(p) {
 			tasks = append(tasks, task{Group: d.Group(p), start: owners, moving: moving})
 		} else if !slices.Equal(owners, d.Goal.OwnersOf(p)) {
 			settled.Reordered = append(settled.Reordered, p)
