@@ -91,13 +91,12 @@ func (r *round) awaitTransfer(g survey.Group) bool {
 func (r *round) betterLeaders(g survey.Group) []ring.NodeID {
 	assigned, candidates := directory.AssignedLeader(r.m, g.Partition), directory.Candidates(r.m, g.Partition)
 	move, moves := r.m.Move(g.Partition)
-	remote := r.state.Remote(g.Partition, g.Leader)
-	var wanted []ring.NodeID
+	wanted, isUnsuitable := r.state.BetterLeaders(g.Partition, g.Leader)
 	switch {
 	case g.Differs && g.Leader != 0 && !r.nodes[g.Leader].space.isExhausted():
 		// An operator may have given the lead to the right replica, so that the others are copied from it.
-	case g.Leader != 0 && r.nodes[g.Leader].LeadsLast() && !slices.Contains(candidates, g.Leader):
-		wanted = slices.Clone(candidates)
+		return nil
+	case isUnsuitable && r.nodes[g.Leader].LeadsLast():
 		distant := r.distantFrom(g.Leader, candidates)
 		slices.SortStableFunc(wanted, func(a, b ring.NodeID) int {
 			return cmp.Or(prefer(a == assigned, b == assigned), prefer(r.nodes[a].Standalone != "", r.nodes[b].Standalone != ""),
@@ -108,13 +107,8 @@ func (r *round) betterLeaders(g survey.Group) []ring.NodeID {
 		wanted = filter(candidates, func(id ring.NodeID) bool { return !r.nodes[id].space.isFull() })
 	case g.Partition == ring.Directory:
 		wanted = filter(candidates, r.followsUnheardLeader)
-	case slices.Contains(remote, g.Leader):
-		wanted = filter(candidates, func(id ring.NodeID) bool { return !slices.Contains(remote, id) })
-	case assigned == 0 || assigned == g.Leader || slices.Contains(remote, assigned):
-	case directory.FollowsMaster(r.m, g.Partition):
-		wanted = []ring.NodeID{assigned}
-	case !moves && !r.plan.Changes(g.Partition): // otherwise the first owner is about to change
-		wanted = []ring.NodeID{assigned}
+	case !isUnsuitable && !directory.FollowsMaster(r.m, g.Partition) && (moves || r.plan.Changes(g.Partition)):
+		return nil // the first owner is about to change
 	}
 	return filter(wanted, func(id ring.NodeID) bool { return !r.nodes[id].Down && (!moves || slices.Contains(move.To, id)) })
 }
@@ -140,19 +134,9 @@ func (r *round) followsUnheardLeader(id ring.NodeID) bool {
 	return reaches && isBetter
 }
 
-// canLead reports whether n is stable and healthy, and can reach the group's other holders as well as the current
-// leader can.
+// canLead reports whether n is stable and healthy, and can take a group over.
 func (r *round) canLead(g survey.Group, n *node) bool {
-	isFlapping := reach.HearingOf(n.status.Hearings, g.Leader).Flapping // its outages may fall between two rounds
-	if isFlapping || !r.state.Fitness(n.ID).CanServe() {
-		return false
-	}
-	cutOff := func(id ring.NodeID) bool {
-		reaches, _ := n.reaches(id)
-		leaderReaches, _ := r.nodes[g.Leader].reaches(id) // even if the controller cannot reach it
-		return id != n.ID && !reaches && (leaderReaches || slices.Contains(g.Healthy, id))
-	}
-	return r.isSteady(n) && slices.Contains(g.Healthy, n.ID) && !slices.ContainsFunc(r.m.Holders(g.Partition), cutOff)
+	return r.isSteady(n) && slices.Contains(g.Healthy, n.ID) && r.state.CheckSuccessor(g, n.ID) == nil
 }
 
 // isSteady reports whether n has served for long enough to lead, and has not failed to take over recently.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/internal/placement/reach"
 	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
@@ -51,12 +52,8 @@ func (n *node) available() bool { return survey.Available(n.status) }
 // reaches reports whether n exchanges heartbeats with another node in both directions, and whether it
 // knows of that node at all.
 func (n *node) reaches(other ring.NodeID) (reaches, knows bool) {
-	for _, h := range n.status.Hearings {
-		if ring.NodeID(h.Node) == other {
-			return !h.Silent && !h.Deaf, true
-		}
-	}
-	return false, false
+	h := reach.HearingOf(n.status.Hearings, other)
+	return h.Node != 0 && !h.Broken(), h.Node != 0
 }
 
 // observeNodes drops outdated answers, and updates how long each node has been serving or absent. A node that only the

@@ -96,7 +96,7 @@ func (r *round) prepareResize() {
 func (r *round) addGroups(count int) {
 	var up []ring.Member
 	for _, member := range r.m.Members {
-		if n := r.nodes[member.ID]; n.State == ring.Active && !n.Failing() && n.available() && n.askedAt == r.askedAt {
+		if r.state.Receives(member.ID) && r.nodes[member.ID].askedAt == r.askedAt {
 			up = append(up, member)
 		}
 	}

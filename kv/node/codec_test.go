@@ -70,6 +70,9 @@ var pinned = []struct {
 	},
 	{
 		wire.NodeStatus{Backlog: wire.Backlog{Epoch: 9, Undecided: true, Groups: []wire.UnsettledGroup{{}, {Partition: ring.Directory, Incoming: 2, Outgoing: 1}}}},
+		"09" + "fa0612" + "0809" + "1001" + "1a020801" + "1a08" + "08818001" + "1002" + "1801",
+	},
+	{
 		wire.NodeStatus{Withheld: []wire.Withheld{{Node: 5, Partitions: []int{0, 7}, Memory: 1, Disk: 2, NeededLimit: 3}}},
 		"09" + "f2060c" + "0805" + "12020007" + "1801" + "2002" + "2803",
 	},

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
@@ -84,10 +85,12 @@ func (n *Node) handOver(ctx actors.Context) {
 	ctx.After(n.config.Raft.HeartbeatInterval, retryHandOver{})
 }
 
-// lastResorts returns the members that should take over only if no other member can.
+// lastResorts returns the members that should take over only if no other member can. A node that stops or withdraws cannot wait
+// for their statuses, so its heartbeats show which members are unreliable.
 func (n *Node) lastResorts() (list peer.LastResorts) {
 	for _, m := range n.config.Map.Members {
-		if m.LeadsLast() || slices.Contains(n.distant, m.ID) || slices.Contains(n.withdrawn, actors.NodeID(m.ID)) {
+		isFit := survey.FitnessByMap(m) == survey.Fit && !slices.Contains(n.withdrawn, actors.NodeID(m.ID))
+		if !isFit || slices.Contains(n.distant, m.ID) {
 			list = append(list, raft.ID(m.ID))
 		}
 	}

@@ -21,12 +21,16 @@ type departure struct {
 }
 
 func newDeparture(t *testing.T, n int, owners ...[]ring.NodeID) departure {
-	d := departure{newCluster(t, n, owners...), &inbox{}}
+	return startDeparture(newCluster(t, n, owners...))
+}
+
+func startDeparture(c *cluster) departure {
+	d := departure{c, &inbox{}}
 	d.world.AddNode(1, func(spawn func(string, actors.Actor) actors.Ref) {
 		spawn(wire.Name, node.New(node.Default(d.places)))
 		spawn("neighbour", d.neighbour)
 	})
-	for id := range actors.NodeID(n - 1) {
+	for id := range actors.NodeID(len(c.places.Members) - 1) {
 		d.boot(id+2, same)
 	}
 	d.world.Run(time.Second)
@@ -69,6 +73,17 @@ func TestLeaveTransfersLeadership(t *testing.T) {
 			if r.Raft.Leader == 1 || r.Raft.Leader == raft.None {
 				t.Errorf("node %d believes that node %d leads group %d", id, r.Raft.Leader, r.Group)
 			}
+		}
+	}
+}
+
+func TestLeavePassesOverADrainingNode(t *testing.T) {
+	for draining, successor := range map[int]raft.ID{2: 3, 3: 2} {
+		c := newCluster(t, 3, []ring.NodeID{1, 2, 3})
+		c.places.Members[draining-1].State = ring.Draining
+		startDeparture(c).leave()
+		if leader := c.status(1).Replicas[0].Raft.Leader; leader != successor {
+			t.Errorf("while node %d drains, node %d has taken over", draining, leader)
 		}
 	}
 }

@@ -7,19 +7,17 @@ import (
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/placement/reach"
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
 // This file decides which replicas a starting node must have received.
 
-// safeVoters is the smallest group that tolerates the failure of one node.
-const safeVoters = 3
-
 // awaited reports whether the group p needs a new replica on the node self, because owners are gone for good.
 func (t *Tracker) awaited(m ring.Map, p int, self ring.NodeID) bool {
-	isGone := func(owner ring.Member) bool { return m.Dead(owner) || (owner.Down && owner.State == ring.Removing) }
-	return lacksCopies(m, p, self, isGone) && t.isDestination(m, p, self)
+	isLost := func(owner ring.Member) bool { return survey.IsLost(m, owner) }
+	return lacksCopies(m, p, self, isLost) && t.isDestination(m, p, self)
 }
 
 // lacksCopies reports whether the group p tolerates no failure without its missing owners, and has no replica on the node self.
@@ -30,7 +28,7 @@ func lacksCopies(m ring.Map, p int, self ring.NodeID, isMissing func(ring.Member
 			copies++
 		}
 	}
-	return m.Bootstrapped() && !m.Owns(self, p) && copies < safeVoters
+	return m.Bootstrapped() && !m.Owns(self, p) && copies < survey.SafeVoters
 }
 
 // isDestination reports whether the target placement has the group p on the node self, and lets it tolerate a failure.
@@ -38,7 +36,7 @@ func (t *Tracker) isDestination(m ring.Map, p int, self ring.NodeID) bool {
 	if t.goal.Epoch != m.Epoch {
 		t.goal, _ = directory.Goal(m) // on error, Goal returns the current owners
 	}
-	return t.goal.Owns(self, p) && len(t.goal.OwnersOf(p)) >= safeVoters
+	return t.goal.Owns(self, p) && len(t.goal.OwnersOf(p)) >= survey.SafeVoters
 }
 
 // copyProblems keeps a node from becoming ready beside a member that is down, until it has its copies of that member's partitions.
@@ -50,7 +48,7 @@ func (t *Tracker) copyProblems(m ring.Map, s wire.NodeStatus, withheld []int) []
 		h := reach.HearingOf(s.Hearings, member.ID) // a replacement may start before the map shows the failure
 		return member.Down || h.Silent || h.Overdue
 	}
-	if m.Replicas < safeVoters || !slices.ContainsFunc(m.Members, isDown) {
+	if m.Replicas < survey.SafeVoters || !slices.ContainsFunc(m.Members, isDown) {
 		return nil
 	}
 	own, _ := m.Member(self)

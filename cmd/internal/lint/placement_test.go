@@ -18,7 +18,9 @@ var deciders = []string{
 	"kv/internal/placement/planner/*.go", "kv/internal/placement/balance/*.go", "kv/internal/placement/rules/*.go",
 	"kv/controller/plan.go", "kv/controller/moves.go",
 	"kv/controller/leaders.go", "kv/controller/comparisons.go", "kv/controller/resize.go", "kv/controller/rules.go",
-	"kv/server/status/forecast.go", "kv/server/status/predict.go", "kv/server/status/balance.go",
+	"kv/server/status/forecast.go", "kv/server/status/predict.go", "kv/server/status/balance.go", "kv/server/status/leaders.go",
+	"kv/internal/coordinator/capacity.go", "kv/internal/scripting/librarymemory/*.go", "kv/node/handover.go", "kv/readiness/copies.go",
+	"cmd/internal/cli/admin/*wait.go", "cmd/internal/cli/admin/node_capacity.go", "cmd/internal/cli/admin/node_leaders.go",
 }
 
 func TestPlacementReadsNoRawStatus(t *testing.T) {

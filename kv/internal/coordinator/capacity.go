@@ -19,8 +19,6 @@ import (
 const (
 	// statusInterval is how old the statuses may get while moves add little.
 	statusInterval = 250 * time.Millisecond
-	// A node needs a long value twice while it moves between two of its partitions. The copy may take 1/copyPart of the limit.
-	copyPart = 4
 	// A round moves at most 1/limitPart of any node's memory limit, or 1/unusedPart of the unused memory if that is more.
 	limitPart, unusedPart = 32, 8
 	// A round moves at most 1/sparePart of any node's spare disk space.
@@ -42,10 +40,16 @@ type capacities struct {
 
 // A nodeCapacity is the last status of a node, with what moves have added since. All sizes are in bytes.
 type nodeCapacity struct {
-	limit, used int // zero if the node has no memory limit, or has not answered
-	spare       int // see [wire.DiskStatus.Spare]; zero if it does not limit rounds
-	sinceAsked  int // what moves have added since the last request, which its answer may lack
-	traffic     traffic
+	limits     ledger.Limits // zero if the node has not answered
+	used       int
+	spare      int // see [wire.DiskStatus.Spare]; zero if it does not limit rounds
+	sinceAsked int // what moves have added since the last request, which its answer may lack
+	traffic    traffic
+}
+
+// holds reports whether moves may fill the node with so many bytes.
+func (n *nodeCapacity) holds(bytes int) bool {
+	return n.limits.HasMemory(ledger.Load{Weight: ledger.Weight{Memory: uint64(max(bytes, 0))}}, ledger.ForRefill)
 }
 
 // update asks the members for their status if that is due. It reports whether they have been asked before.
@@ -53,7 +57,7 @@ func (s *capacities) update(ctx actors.Context, m ring.Map) (askedBefore bool) {
 	askedBefore = s.nodes != nil
 	hasGrown := func(member ring.Member) bool {
 		n := s.nodes[member.ID]
-		return n == nil || (n.limit > 0 && n.sinceAsked > n.limit/limitPart)
+		return n == nil || (n.limits.Memory > 0 && n.sinceAsked > int(n.limits.Memory/limitPart))
 	}
 	if ctx.Now()-s.askedAt < statusInterval && !slices.ContainsFunc(m.Members, hasGrown) {
 		return askedBefore
@@ -80,7 +84,8 @@ func (s *capacities) receive(from ring.NodeID, status wire.NodeStatus, now time.
 		return
 	}
 	n.traffic.note(&status, now)
-	n.limit, n.used, n.spare = int(status.MaxMemory), int(status.DataBytes())+n.sinceAsked, int(status.Disk.Spare)
+	limits, present := ledger.OfNode(status)
+	n.limits, n.used, n.spare = limits, int(present.Memory)+n.sinceAsked, int(status.Disk.Spare)
 	if status.Disk.State >= wire.DiskExhausted { // it takes no keys at all, or its groups do without it
 		n.spare = 0
 	}
@@ -89,8 +94,8 @@ func (s *capacities) receive(from ring.NodeID, status wire.NodeStatus, now time.
 // roundBytes reduces the size of a round to what all nodes can take.
 func (s *capacities) roundBytes(bytes int) int {
 	for _, n := range s.nodes { // any order: the result is a minimum
-		if n.limit > 0 {
-			bytes = min(bytes, max(n.limit/limitPart, (n.limit-n.used)/unusedPart))
+		if limit := int(n.limits.Memory); limit > 0 {
+			bytes = min(bytes, max(limit/limitPart, (limit-n.used)/unusedPart))
 		}
 	}
 	return s.diskBytes(bytes)
@@ -124,7 +129,7 @@ func gainsOf(m ring.Map, partitions []int) gains {
 func (s *capacities) check(m ring.Map, g gains) error {
 	for _, member := range m.Members {
 		n, gain := s.nodes[member.ID], g[member.ID]
-		if n != nil && n.limit > 0 && gain > 0 && n.used+gain > int(ledger.Refill.Of(uint64(n.limit))) {
+		if n != nil && gain > 0 && !n.holds(n.used+gain) {
 			return capacityError(fmt.Sprintf("node %d has reached its memory limit", member.ID))
 		}
 	}
@@ -136,7 +141,7 @@ func (s *capacities) check(m ring.Map, g gains) error {
 func (s *capacities) checkCopy(m ring.Map, g gains, source, copied int) error {
 	lasting := maps.Clone(g)
 	for _, id := range m.Holders(source) {
-		if n := s.nodes[id]; n != nil && copied <= n.limit/copyPart {
+		if n := s.nodes[id]; n != nil && uint64(copied) <= ledger.SecondCopy.Of(n.limits.Memory) {
 			delete(lasting, id)
 		}
 	}

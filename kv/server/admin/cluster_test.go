@@ -85,13 +85,13 @@ func TestOnlyTheDirectoryGroupExportsStatus(t *testing.T) {
 	for _, owners := range [][]ring.NodeID{{2, 1, 3}, {2}} {
 		e := newElastic()
 		e.m.DirectoryOwners, e.m.Replicas, e.m.Settings.Replicas = owners, 3, 3
-		e.m.Owners[1] = []ring.NodeID{1, 3} // node 3 is down
+		e.m.Owners[1] = []ring.NodeID{1, 3} // node 3 is down, and node 2 no longer counts as the leader
 		self := e.nodes[1]
 		self.CaughtUp = true
 		e.nodes[1] = self
 		url, _ := serve(t, e)
 		_, body := ask(t, "GET", url+"/metrics")
-		for _, line := range []string{"status_warnings 3", "partitions_unavailable 1"} {
+		for _, line := range []string{"status_warnings 4", "partitions_unavailable 1"} {
 			if has := strings.Contains(body, "\nunderstudy_"+line+"\n"); has != (len(owners) == 3) {
 				t.Errorf("directory group on %v: node 1 exports %q: %v", owners, line, has)
 			}

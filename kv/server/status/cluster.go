@@ -368,18 +368,17 @@ func strangers(c raft.Configuration, owners []ring.NodeID) string {
 	return c.String()
 }
 
-// newPartitionStatus describes a partition. If several replicas claim to lead, the one with the highest term is the
-// leader.
+// newPartitionStatus describes a partition.
 func (v View) newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
-	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas}
+	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas, Leader: v.Leader(p)}
 	var applied uint64
 	for _, r := range replicas {
 		reported, _ := v.Answers[r.Node].Replica(p)
 		if r.Applied >= applied && r.Stopped == "" {
 			applied, s.DataBytes = r.Applied, reported.Summary.MemoryBytes
 		}
-		if r.Role == raft.Leader.String() && r.Term >= s.Term {
-			s.Leader, s.Term, s.CallsPerSecond = r.Node, r.Term, reported.CallRate
+		if r.Node == s.Leader {
+			s.Term, s.CallsPerSecond = r.Term, reported.CallRate
 		}
 	}
 	if s.Leader == 0 {

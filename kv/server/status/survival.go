@@ -125,7 +125,7 @@ func (v View) cuts() cutSet {
 	cuts := cutSet{}
 	for _, m := range v.Members {
 		for _, h := range v.Answers[m.ID].Hearings {
-			if other := ring.NodeID(h.Node); (h.Silent || h.Deaf) && v.Answers[other].Recovered {
+			if other := ring.NodeID(h.Node); h.Broken() && v.Answers[other].Recovered {
 				cuts[[2]ring.NodeID{m.ID, other}], cuts[[2]ring.NodeID{other, m.ID}] = true, true
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -38,7 +39,7 @@ func (v View) predictHealing(s *Survival, absent []ring.NodeID) {
 			loss.Healing = noMajority
 		case !v.Bootstrapped():
 			loss.Healing = noDirectory
-		case len(ring.Without(active, loss.Nodes)) < max(v.Replicas, min(len(v.DirectoryOwners), safeVoters)):
+		case len(ring.Without(active, loss.Nodes)) < max(v.Replicas, min(len(v.DirectoryOwners), survey.SafeVoters)):
 			loss.Healing = tooFewNodes
 		default:
 			loss.Healing = unchecked

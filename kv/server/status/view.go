@@ -225,9 +225,6 @@ func (v View) Obstacles() (list []Obstacle) {
 	return list
 }
 
-// safeVoters is the smallest group that tolerates the failure of one node.
-const safeVoters = 3
-
 // PlacementWarnings lists what needs attention about members and the placement of replicas.
 func (v View) PlacementWarnings() []string {
 	list := []string{}
@@ -239,7 +236,7 @@ func (v View) PlacementWarnings() []string {
 	if !v.Bootstrapped() {
 		return list
 	}
-	if have := len(v.DirectoryOwners); have < safeVoters && min(len(v.Goal.DirectoryOwners), v.Replicas) >= safeVoters {
+	if have := len(v.DirectoryOwners); have < survey.SafeVoters && min(len(v.Goal.DirectoryOwners), v.Replicas) >= survey.SafeVoters {
 		list = append(list, fmt.Sprintf("the directory group has only %d of %d replicas so far", have, len(v.Goal.DirectoryOwners)))
 	}
 	if v.lacksLeader(ring.Directory) {

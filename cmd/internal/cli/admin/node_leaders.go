@@ -127,13 +127,7 @@ func (v clusterView) untilLedBy(id ring.NodeID) backlog {
 // untilLeadersPlaced returns what remains until the Sentinel master and the leaders of the concerned groups are on
 // their assigned nodes.
 func (v clusterView) untilLeadersPlaced(concerned func(p int) bool) backlog {
-	misplaced := v.GroupsWhere(func(p int) bool {
-		assigned := directory.AssignedLeader(v.Map, p)
-		if member, _ := v.Member(assigned); assigned != 0 && !member.Down && !v.IsRemote(assigned, p) {
-			return concerned(p) && v.Leader(p) != assigned
-		}
-		return concerned(p) && !slices.Contains(directory.Candidates(v.Map, p), v.Leader(p))
-	})
+	misplaced := slices.DeleteFunc(v.MisplacedLeaders(), func(p int) bool { return !concerned(p) })
 	switch {
 	case len(misplaced) > 0:
 		return backlog{activity: "rebalancing leaders: " + status.GroupNames(misplaced)}

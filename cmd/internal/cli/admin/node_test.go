@@ -29,6 +29,7 @@ type scriptedCluster struct {
 	silent, old []ring.NodeID
 	damaged     ring.NodeID
 	holding     ring.NodeID
+	withdrawn   ring.NodeID
 	behind, cut ring.NodeID // cut hears no other node
 	waits       []wire.Wait
 	backlog     wire.Backlog
@@ -87,6 +88,8 @@ func (c *scriptedCluster) Status(_ context.Context, node actors.NodeID) (wire.No
 	for _, other := range c.m.Members {
 		if other.ID != id && (id == c.cut || other.ID == c.cut) {
 			s.Hearings = append(s.Hearings, wire.Hearing{Node: actors.NodeID(other.ID), Silent: true})
+		} else if other.ID != id && id == c.withdrawn {
+			s.Hearings = append(s.Hearings, wire.Hearing{Node: actors.NodeID(other.ID), Flapping: true})
 		}
 	}
 	for p := range c.m.Groups() {
@@ -230,6 +233,7 @@ func TestAdminVerbs(t *testing.T) {
 			code: 1, says: "node 2 cannot lead, because it does not answer. Nothing was changed"},
 		{name: "lead behind", first: single(func(c *scriptedCluster) { c.behind = 2 }), do: change(lead, "2"), code: 1, says: "is behind"},
 		{name: "lead cut off", first: single(func(c *scriptedCluster) { c.cut = 2 }), do: change(lead, "2"), code: 1, says: "cannot reach nodes 1 and 3"},
+		{name: "lead withdrawn", first: single(func(c *scriptedCluster) { c.withdrawn = 2 }), do: change(lead, "2"), code: 1, says: "keeps failing"},
 		{name: "lead before the upgrade", do: change(lead, "2"), code: 1, says: "needs feature level 12"},
 		{name: "lead with several partitions", first: func(c *scriptedCluster) { c.m.Level, c.m.Members[1].Standalone = store.Level, "n2:6379" },
 			do: change(lead, "2"), changes: true, says: "node 2 is the Sentinel master; the leaders stay spread"},

@@ -98,14 +98,14 @@ func (p *waitProgress) show(b backlog, obstacles []status.Obstacle) {
 
 // untilPlaced returns what remains until all replicas are on their assigned nodes.
 func (v clusterView) untilPlaced() backlog {
-	switch b := v.untilGroupsPlaced(anyGroup); {
+	b := v.untilGroupsPlaced(anyGroup)
+	switch {
 	case !v.Bootstrapped():
-		return backlog{replicas: b.replicas, activity: "the directory group has not started: see 'understudy upgrade'"}
+		b.activity = "the directory group has not started: see 'understudy upgrade'"
 	case v.Leader(ring.Directory) == 0:
-		return backlog{replicas: b.replicas, activity: "the directory group has no leader"}
-	default:
-		return b
+		b.activity = "the directory group has no leader"
 	}
+	return b
 }
 
 // untilGroupsPlaced returns what the cluster has yet to do for the replicas of the concerned groups.

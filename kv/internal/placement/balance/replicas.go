@@ -14,7 +14,7 @@ import (
 const (
 	comfortableShare = int64(ledger.Comfortable) * whole / 100
 	fillingShare     = int64(ledger.Healing) * whole / 100
-	leastRelief      = 50 // a smaller gain is not worth copying data
+	leastRelief      = int64(ledger.LeastGain) * whole / 100
 )
 
 // replicaPrice is the [aim.price] for replicas.

@@ -53,6 +53,26 @@ func New(s survey.Survey) Ledger {
 	return l
 }
 
+// OfNode reads one status, for a caller that has no survey of the whole cluster. It knows only memory.
+func OfNode(s wire.NodeStatus) (Limits, Load) {
+	var present Load
+	for _, replica := range s.Replicas {
+		present = present.With(Weight{Memory: replica.Summary.MemoryBytes, Evictable: replica.Summary.EvictableBytes})
+	}
+	return Limits{Memory: s.MaxMemory, Refill: s.MaxMemory}, present
+}
+
+// LibraryRoom returns the memory that all function libraries on a node may take, and whether there is a limit. They must leave a part of
+// what the node's other lasting data has left, so that writes continue.
+func LibraryRoom(s wire.NodeStatus) (bytes uint64, isLimited bool) {
+	n, present := OfNode(s)
+	available := n.Memory
+	for _, replica := range s.Replicas {
+		available += replica.Summary.LibraryBytes
+	}
+	return Optional.Of(available - min(available, present.Lasting())), n.Memory > 0
+}
+
 func limitsOf(s wire.NodeStatus, present Load) Limits {
 	n := Limits{Memory: s.MaxMemory, Full: s.Full, DiskState: s.Disk.State}
 	if s.Disk.Capacity > 0 {

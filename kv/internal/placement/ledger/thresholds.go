@@ -21,6 +21,12 @@ const (
 	Refill Percent = 110
 	// Evicting limits the moves to a node that then evicts keys. For a larger replica, the node evicts in advance.
 	Evicting Percent = 115
+	// SecondCopy is how much more a long value may take while it moves between two partitions of one node, which needs it twice.
+	SecondCopy Percent = 25
+	// LeastGain is the least relief that is worth copying data.
+	LeastGain Percent = 5
+	// Negligible is the difference up to which two nodes count as equally full. Machines of one type report slightly different sizes.
+	Negligible Percent = 2
 )
 
 // HealingShare is [Healing] as a fraction, which package controller exports.
@@ -31,6 +37,27 @@ func (p Percent) Of(bytes uint64) uint64 { return bytes * uint64(p) / 100 }
 
 // allows reports whether so many bytes stay within this share of a limit. A limit of zero is none.
 func (p Percent) allows(bytes, limit uint64) bool { return limit == 0 || bytes <= p.Of(limit) }
+
+// A RuleLimit says when a prefix rule overfills a node.
+type RuleLimit struct {
+	filled Percent // the node holds more than this share of its [Ledger.Capacity]
+	excess Percent // and it would hold at least this much less if the rule's keys were hashed
+}
+
+// The gap between the limits for adding and for dropping an automatic rule prevents oscillation.
+var (
+	ForNewRule       = RuleLimit{Comfortable, 1}
+	ForRequestedRule = RuleLimit{Optional, 1}
+	ForKeptRule      = []RuleLimit{{Optional, LeastGain}, {Full, Negligible}}
+	ForCostlyRule    = RuleLimit{Crowded, LeastGain}
+	// ForAnyKeys is exceeded by a node that is full, whatever the cause.
+	ForAnyKeys = RuleLimit{Full, 0}
+)
+
+// IsExceeded reports whether a node with so many bytes, of which a rule causes the given gain, is beyond the limit.
+func (l RuleLimit) IsExceeded(capacity uint64, bytes, gain int64) bool {
+	return !l.filled.allows(uint64(max(bytes, 0)), capacity) && 100*gain >= int64(l.excess)*int64(capacity)
+}
 
 // An Allowance says how far a move may fill its destination. It depends on the move's purpose.
 type Allowance struct {

@@ -9,9 +9,6 @@ import (
 
 // This file decides how far each move may fill its destination.
 
-// sameFill is the difference up to which two nodes count as equally full. Machines of one type report slightly different sizes.
-const sameFill ledger.Fill = 20
-
 // allowance returns how far a node may be filled with a replica of partition p that replaces a leaver. The node zero stands for
 // any node outside the goal.
 func (d *decision) allowance(p int, id, leaver ring.NodeID) ledger.Allowance {
@@ -90,7 +87,7 @@ func (d *decision) othersFillFirst(id ring.NodeID) bool {
 		d.emptiestPeer = d.findEmptiestPeers()
 	}
 	least, hasPeer := d.emptiestPeer[id]
-	return hasPeer && least > ledger.Healing.Fill() && min(d.Ledger.Limits[id].Fill(d.atGoal[id]), ledger.Whole) <= least+sameFill
+	return hasPeer && least > ledger.Healing.Fill() && min(d.Ledger.Limits[id].Fill(d.atGoal[id]), ledger.Whole) <= least+ledger.Negligible.Fill()
 }
 
 // findEmptiestPeers returns for each node the lowest fill among the working owners of the partitions that the goal gives it.

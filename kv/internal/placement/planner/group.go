@@ -10,9 +10,6 @@ import (
 
 // This file has the rules for one group: which replicas must go, in which order, and which steps are safe.
 
-// safeVoters is the smallest group that tolerates the failure of one node.
-const safeVoters = 3
-
 // Group returns the state of the group p. A replica that has been stopped for the grace period counts as broken.
 func (s State) Group(p int) survey.Group {
 	g := s.Survey.Group(p)
@@ -44,8 +41,7 @@ func (s State) fails(p int, id ring.NodeID) bool {
 
 // isLost reports whether a node's replica of the group p is not expected back.
 func (s State) isLost(p int, id ring.NodeID) bool {
-	member := s.member(id)
-	return s.Map.Dead(member) || (member.Failing() && member.State == ring.Removing) || s.hasStopped(p, id)
+	return survey.IsLost(s.Map, s.member(id)) || s.hasStopped(p, id)
 }
 
 // isGone reports whether the map marks a node as dead, and the node has not come back since.
@@ -113,7 +109,7 @@ func (s State) byCrowding(owners []ring.NodeID, newZone string, a, b ring.NodeID
 // voters must leave first while any node runs such a release.
 func (d *decision) droppedFirst(p int, voters []ring.NodeID) []ring.NodeID {
 	dead := filter(d.going(p, voters), d.isGone)
-	if len(voters)-len(dead) >= safeVoters || d.hasOldRelease {
+	if len(voters)-len(dead) >= survey.SafeVoters || d.hasOldRelease {
 		return dead
 	}
 	return nil

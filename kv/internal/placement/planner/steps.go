@@ -177,7 +177,7 @@ func (a *assignment) nextStep(t *task, now ledger.Loads, stuck map[ledger.Replic
 	switch {
 	case t.Leader == 0:
 		return step, a.noLeader(p)
-	case len(dead) > 0 && (newcomer.node != 0 || len(t.start)-len(dead) >= safeVoters):
+	case len(dead) > 0 && (newcomer.node != 0 || len(t.start)-len(dead) >= survey.SafeVoters):
 		step.To = ring.Without(t.start, dead)
 	case newcomer.node != 0:
 		step.To, step.Newcomer = with(without(t.start, a.leaver(t.Group, t.start, newcomer.node)), newcomer.node), newcomer.node

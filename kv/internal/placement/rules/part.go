@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -67,7 +68,7 @@ func (p parting) moveAway(rule ring.Rule) bool {
 		if !gains || p.busy[to] > 0 || !p.isWhole(to) {
 			continue
 		}
-		if _, isShort := p.shortage([]ring.Rule{rule}, to, addLimit); isShort {
+		if _, isShort := p.shortage([]ring.Rule{rule}, to, ledger.ForNewRule); isShort {
 			continue
 		}
 		p.add(rule, to)

@@ -16,21 +16,6 @@ type Shortage struct {
 	Bytes uint64
 }
 
-// A limit says when a rule overfills a node. Both fields are percentages of the node's capacity.
-type limit struct {
-	filled ledger.Percent // the node holds more than this
-	excess int64          // and it would hold at least this much less if the rule's keys were hashed
-}
-
-// The gap between the limits for adding and for dropping an automatic rule prevents oscillation.
-var (
-	addLimit      = limit{filled: ledger.Comfortable, excess: 1}
-	operatorLimit = limit{filled: ledger.Optional, excess: 1}
-	dropLimits    = []limit{{filled: ledger.Optional, excess: 5}, {filled: ledger.Full, excess: 2}}
-	// crowdingLimit hastens the end of a rule that costs more than it saves.
-	crowdingLimit = limit{filled: ledger.Crowded, excess: 5}
-)
-
 // Place returns the rules for a layout, each with its slot, and the wanted rules that do not fit. It leaves those out,
 // except for an operator's rules whose keys are together already. A rule keeps its slot while the partition count stays,
 // unless it has to join its group.
@@ -134,12 +119,12 @@ func (s Inputs) compareSizes(a, b ring.Rule) int {
 	return cmp.Compare(s.Sizes[a.Prefix].Bytes, s.Sizes[b.Prefix].Bytes)
 }
 
-// crowds reports whether a rule takes one of its nodes beyond the crowdingLimit.
+// crowds reports whether a rule takes one of its nodes beyond [ledger.ForCostlyRule], which hastens the end of such a rule.
 func (s Inputs) crowds(rule ring.Rule) bool {
 	p := s.newPlan(s.Map.Rules)
 	partition, isPlaced := s.placed(rule)
 	return isPlaced && slices.ContainsFunc(s.Owners[partition], func(id ring.NodeID) bool {
-		return p.exceeds(crowdingLimit, id, p.bytes[id], p.gain(rule, partition, id))
+		return ledger.ForCostlyRule.IsExceeded(s.Capacity[id], p.bytes[id], p.gain(rule, partition, id))
 	})
 }
 
@@ -220,14 +205,8 @@ func (p *plan) remove(rule ring.Rule) {
 	p.rules = slices.Delete(p.rules, i, i+1)
 }
 
-// exceeds reports whether a node with so many bytes, of which a rule causes the given gain, is beyond a limit.
-func (p *plan) exceeds(l limit, id ring.NodeID, bytes, gain int64) bool {
-	capacity := int64(p.Capacity[id])
-	return capacity > 0 && 100*bytes > int64(l.filled)*capacity && 100*gain >= l.excess*capacity
-}
-
 func (p *plan) hasFullNode() bool {
-	isFull := func(m ring.Member) bool { return p.exceeds(limit{filled: ledger.Full}, m.ID, p.bytes[m.ID], 0) }
+	isFull := func(m ring.Member) bool { return ledger.ForAnyKeys.IsExceeded(p.Capacity[m.ID], p.bytes[m.ID], 0) }
 	return slices.ContainsFunc(p.Map.Members, isFull)
 }
 
@@ -237,7 +216,9 @@ func (p *plan) shed() {
 	for _, rule := range slices.SortedStableFunc(slices.Values(p.rules), largestFirst) {
 		partition := p.partitionOf(rule)
 		i := slices.IndexFunc(p.Owners[partition], func(id ring.NodeID) bool {
-			return slices.ContainsFunc(dropLimits, func(l limit) bool { return p.exceeds(l, id, p.bytes[id], p.gain(rule, partition, id)) })
+			return slices.ContainsFunc(ledger.ForKeptRule, func(l ledger.RuleLimit) bool {
+				return l.IsExceeded(p.Capacity[id], p.bytes[id], p.gain(rule, partition, id))
+			})
 		})
 		if i >= 0 {
 			id := p.Owners[partition][i]
@@ -251,9 +232,9 @@ func (p *plan) shed() {
 
 // addAnywhere adds a unit to the least busy partition that has capacity for it. A group prefers the partition of its largest rule.
 func (p *plan) addAnywhere(unit []ring.Rule) {
-	l, isAutomatic := operatorLimit, unit[0].Automatic
+	l, isAutomatic := ledger.ForRequestedRule, unit[0].Automatic
 	if isAutomatic && !p.IsTogether(unit) {
-		l = addLimit
+		l = ledger.ForNewRule
 	}
 	order := p.byLoad()
 	for _, rule := range slices.SortedStableFunc(slices.Values(unit), p.compareSizes) {
@@ -287,13 +268,13 @@ func (p *plan) addAnywhere(unit []ring.Rule) {
 }
 
 // shortage returns a node that a new unit would overfill, if there is one. The result has no prefix.
-func (p *plan) shortage(unit []ring.Rule, partition int, l limit) (Shortage, bool) {
+func (p *plan) shortage(unit []ring.Rule, partition int, l ledger.RuleLimit) (Shortage, bool) {
 	for _, id := range p.Owners[partition] {
 		var gain int64
 		for _, rule := range unit {
 			gain += p.gain(rule, partition, id)
 		}
-		if p.exceeds(l, id, p.bytes[id]+gain, gain) {
+		if l.IsExceeded(p.Capacity[id], p.bytes[id]+gain, gain) {
 			return Shortage{Node: id, Bytes: uint64(p.bytes[id] + gain)}, true
 		}
 	}

@@ -12,6 +12,9 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
+// SafeVoters is the smallest group that tolerates the failure of one node.
+const SafeVoters = 3
+
 // A Survey is a map with the statuses of its members.
 type Survey struct {
 	Map ring.Map

@@ -8,17 +8,14 @@ import (
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-const (
-	// sparedPart is the part of a node's available memory that libraries must leave, so that writes continue after a load.
-	sparedPart = 10
-	// statusTimeout is how long a load waits for one node.
-	statusTimeout = 500 * time.Millisecond
-)
+// statusTimeout is how long a load waits for one node.
+const statusTimeout = 500 * time.Millisecond
 
 // Nodes answer with their status.
 type Nodes interface {
@@ -39,11 +36,11 @@ func Limit(ctx context.Context, m ring.Map, nodes Nodes) (limit int64) {
 		asking, cancel := context.WithTimeout(ctx, statusTimeout)
 		status, err := nodes.Status(asking, actors.NodeID(member.ID))
 		cancel()
-		if err != nil || status.MaxMemory == 0 {
+		room, isLimited := ledger.LibraryRoom(status)
+		if err != nil || !isLimited {
 			continue
 		}
-		available := availableBytes(status)
-		share := max((available-available/sparedPart)/replicas, 1)
+		share := max(int64(room)/replicas, 1)
 		if limit == 0 || share < limit {
 			limit = share
 		}
@@ -59,13 +56,4 @@ func countReplicas(m ring.Map, id ring.NodeID) (replicas int64) {
 		}
 	}
 	return replicas
-}
-
-// availableBytes returns the part of a node's memory limit that is free, that eviction can free, or that libraries take already.
-func availableBytes(status wire.NodeStatus) int64 {
-	available := int64(status.MaxMemory)
-	for _, r := range status.Replicas {
-		available -= int64(r.Summary.MemoryBytes) - int64(r.Summary.EvictableBytes) - int64(r.Summary.LibraryBytes)
-	}
-	return available
 }

@@ -72,11 +72,13 @@ func (v View) Candidates() []ring.Member {
 		return cmp.Or(h.RoundTrip, h.LastRoundTrip)
 	})
 	leader, _ := v.leader()
-	rank := func(m ring.Member) (rank int) {
+	rank := func(m ring.Member) int {
+		rank := int(v.fitness(m.ID))
+		if !v.canServe(m.ID) { // if no candidate has answered, the map still orders them
+			rank = int(survey.Unavailable + survey.FitnessByMap(m))
+		}
 		holdsNoReplica := len(v.Owners) > 0 && !v.Owns(m.ID, 0)
-		for _, isWorse := range []bool{
-			!v.canServe(m.ID), m.State != ring.Active, m.LeadsLast(), slices.Contains(distant, m.ID), m.ID != leader.ID, holdsNoReplica,
-		} {
+		for _, isWorse := range []bool{slices.Contains(distant, m.ID), m.ID != leader.ID, holdsNoReplica} {
 			rank <<= 1
 			if isWorse {
 				rank++
