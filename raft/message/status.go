@@ -38,6 +38,8 @@ type Status struct {
 	Calls, CallRate uint64
 	// Work counts the operations that the state machine has applied since it was loaded. A long command counts as several.
 	Work uint64
+	// CommitWait is how long a leader's first uncommitted entry has waited, or zero.
+	CommitWait time.Duration
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -147,6 +149,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 120, s.Calls)
 	b = field.AppendNumber(b, 121, s.CallRate)
 	b = field.AppendNumber(b, 122, s.Work)
+	b = field.AppendNumber(b, 123, uint64(s.CommitWait))
 	b = field.AppendNumber(b, 130, s.Summary.LibraryBytes)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
@@ -251,6 +254,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.CallRate = d.Uint()
 		case 122:
 			s.Work = d.Uint()
+		case 123:
+			s.CommitWait = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 130:
 			s.Summary.LibraryBytes = d.Uint()
 		case 91:

@@ -82,9 +82,14 @@ func (p *Peer) checkLags() {
 }
 
 // hasStoppedCommitting reports whether a leader's first uncommitted entry has waited for stallTime.
-func (p *Peer) hasStoppedCommitting() bool {
-	l := &p.lags
-	return l.uncommitted == p.status.Commit+1 && l.checkedAt-l.uncommittedAt >= stallTime
+func (p *Peer) hasStoppedCommitting() bool { return p.commitWait(p.lags.checkedAt) >= stallTime }
+
+// commitWait returns how long a leader's first uncommitted entry has waited, or zero.
+func (p *Peer) commitWait(now time.Duration) time.Duration {
+	if p.lags.uncommitted != p.status.Commit+1 {
+		return 0
+	}
+	return now - p.lags.uncommittedAt
 }
 
 // checkReturns follows each stalled voter until it has caught up.
