@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -49,6 +50,11 @@ func TestGettingStarted(t *testing.T) {
 		}
 	}
 	steps := consoleSteps(withFreePorts(t, read(t, "getting-started.md")))
+	for i, s := range steps {
+		if s.command == "understudy status" {
+			steps[i].command = inTerminal(s.command)
+		}
+	}
 	dir := t.TempDir()
 	outputs := runSteps(t, dir, steps)
 
@@ -67,6 +73,15 @@ func TestGettingStarted(t *testing.T) {
 	if pages, _ := filepath.Glob(filepath.Join(dir, "*", "run.html")); len(pages) != 1 {
 		t.Errorf("the replay wrote %q, want one run.html", pages)
 	}
+}
+
+// inTerminal returns a shell command that runs a simple command with a terminal as its output.
+func inTerminal(command string) string {
+	arguments := "-q /dev/null " + command
+	if runtime.GOOS == "linux" {
+		arguments = "-qec '" + command + "' /dev/null"
+	}
+	return "script " + arguments + ` </dev/null | tr -d '\r'`
 }
 
 func TestShownOutputIsCompared(t *testing.T) {

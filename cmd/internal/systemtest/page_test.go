@@ -46,7 +46,7 @@ func watchNodeFail(t *testing.T, b *browser) {
 	p.End(2, syscall.SIGKILL)
 	b.sees(`text('#matrix [data-node="3"] .down')`, "×\n×\n×\n×\n×")
 	b.sees(`all('#matrix .leader').length`, 5)
-	b.sees(`text('.absent').includes('node 3 (no answer') && !text('.healthy') && document.title.startsWith('⚠')`, true)
+	b.sees(`text('.absent').includes('node 3 is down (no answer') && !text('.healthy') && document.title.startsWith('⚠')`, true)
 	eventuallyNil(t, func() error {
 		want := strings.Join(statusOf(t, runningAddress(t, p)).Warnings, "\n")
 		if got := b.eval(`text('.reported span')`); got != want || !strings.Contains(got, "only 2 of 3 replicas up") {

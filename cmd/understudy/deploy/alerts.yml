@@ -13,8 +13,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Partitions have no leader or no majority.
-          description: "Reads and writes fail in some partitions of {{ $labels.job }}. Run `understudy status` to see which nodes are missing."
+          summary: Partitions are unavailable.
+          description: "Reads and writes fail in some partitions of {{ $labels.job }}. Run `understudy status` to see the cause."
 
       - alert: UnderstudyNodeDown
         # The second condition finds nodes in a job with another name.
@@ -35,7 +35,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Other nodes cannot reach a member.
+          summary: A node is down for some of the other nodes.
           description: "Node {{ $labels.node }} of {{ $labels.job }} is silent for {{ $value }} of its peers. Start it, or repair the network."
 
       - alert: UnderstudyLinkFaulty
@@ -54,7 +54,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A node does not keep up with its leaders.
+          summary: A node is impaired, because it does not keep up with its leaders.
           description: "Node {{ $labels.node }} of {{ $labels.job }} is lagging. Check its links and its disk, and stop no other node meanwhile."
 
       - alert: UnderstudyNodeNotReady
@@ -63,7 +63,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A node is running but not ready.
+          summary: A node is not ready, because it is starting or impaired.
           description: "The cluster cannot rely on {{ $labels.instance }}. Its path /readyz?verbose gives the reason."
 
       - alert: UnderstudyMetricsMissing
@@ -90,7 +90,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A disk is stuck or a replica has stopped.
+          summary: A node is impaired, because its disk does not respond or a replica has stopped.
           description: "{{ $labels.instance }} reports {{ $labels.code }}. Read its log and check its disk."
 
       - alert: UnderstudyReplicasDiffer
@@ -107,7 +107,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A full node rejects writes.
+          summary: A node is impaired, because its memory or disk is full.
           description: "{{ $labels.instance }} reports {{ $labels.code }}, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
 
       - alert: UnderstudyDataFileMissing

@@ -87,7 +87,6 @@ type pageNode struct {
 
 	SyncLatency status.Seconds `json:"syncLatency"`
 	SlowDisk    bool           `json:"slowDisk"`
-	Lagging     bool           `json:"lagging"`
 }
 
 type pagePartition struct {
@@ -117,7 +116,7 @@ func encodePage(o *Observation, self actors.NodeID, survivalNotes []string) []by
 	d := pageData{
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Slow: s.WaitNotes,
-		Notes: slices.Concat(s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes,
+		Notes: slices.Concat(s.ZoneNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(), s.PartitionNotes(), s.MemoryNotes,
 			s.ArchiveNotes(), s.CatchUpNotes, s.ComparisonNotes, s.OpenPortNotes(), moveNotes(v), survivalNotes),
 		Nodes: []pageNode{}, Partitions: []pagePartition{}, Master: s.SentinelMaster, Links: []pageLink{}, Archive: s.Archive,
 	}
@@ -134,11 +133,11 @@ func encodePage(o *Observation, self actors.NodeID, survivalNotes []string) []by
 		a, answered := v.Answers[n.ID]
 		d.Nodes = append(d.Nodes, pageNode{
 			ID: n.ID, Address: n.Address, Redis: n.Redis, Sentinel: n.SentinelAddress, Standalone: n.StandaloneAddress, Zone: n.Zone,
-			State: n.DescribeWithMarks(), Answered: answered, Up: n.State == "up",
+			State: n.Describe(), Answered: answered, Up: n.State == "up",
 			Version: a.Process.Version, Uptime: a.Process.Uptime.Seconds(), Clients: newPageClients(a.Process),
 			Commands: a.Process.Commands + a.Process.GoReads.Count + a.Process.GoWrites.Count, Failures: a.Process.Failures + a.Process.GoFailures,
 			DataBytes: a.DataBytes(), MaxMemory: a.MaxMemory, DiskFree: a.Disk.Free, DiskSize: a.Disk.Capacity,
-			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Lagging: n.Lagging || n.LeftBehind, Waits: newPageWaits(a.Process.Waits),
+			SyncLatency: n.SyncLatency, SlowDisk: n.SlowDisk, Waits: newPageWaits(a.Process.Waits),
 		})
 	}
 	moves := map[int]status.Move{}

@@ -168,8 +168,8 @@ var (
 	failures       = newDesc("redis_errors_total", "Number of CLUSTERDOWN, LOADING, MISCONF, OOM, OVERLOADED and UNKNOWN replies.", "code")
 	withheld       = newDesc("replicas_withheld", "Lost replicas that healing has no capacity for.")
 	statusWarnings = newDesc("status_warnings", "Number of warnings of understudy status. Only the directory group's members report it.")
-	unavailable    = newDesc("partitions_unavailable", "Number of partitions without a leader or a majority. Only the directory group's "+
-		"members report it.")
+	unavailable    = newDesc("partitions_unavailable", "Number of partitions that lack a leader or a majority, or cannot commit. Only the "+
+		"directory group's members report it.")
 )
 
 // Metrics returns the registry of a node.

@@ -97,10 +97,12 @@ func (s Cluster) ArchiveNotes() []string {
 		count, a.LastGap.From.Format(time.RFC3339), end)}
 }
 
-func (s Cluster) archiveWarnings() []string {
+func (s Cluster) archiveFindings() []finding {
 	if s.Archive == nil || !s.Archive.TooOld {
 		return nil
 	}
-	return []string{fmt.Sprintf("the archive is %v old, so newer writes could not be restored: check 'understudy archive follow', or run "+
-		"'understudy archive forget' if you have stopped archiving", s.Archive.Age)}
+	return []finding{{
+		cause: fmt.Sprintf("the archive is %v old", s.Archive.Age), consequence: "newer writes could not be restored",
+		remedy: "check 'understudy archive follow', or run 'understudy archive forget' if you have stopped archiving",
+	}}
 }

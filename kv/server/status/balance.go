@@ -83,7 +83,10 @@ func (v View) balanceObstacle() string {
 	case v.NoGoal != nil:
 		return v.NoGoal.Error()
 	}
-	return v.reachWarning()
+	if f, found := v.reachFinding(); found {
+		return f.warning()
+	}
+	return ""
 }
 
 // CheckChange describes an operator's move of a replica or a leader, or returns why it cannot be made now.

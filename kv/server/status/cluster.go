@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -35,9 +34,10 @@ type Cluster struct {
 	CountAdvice string `json:"partitionCountAdvice,omitempty"`
 	// PrefixRules is not set by [Summarize], because the HTTP port shows that summary without a login.
 	PrefixRules PrefixRules `json:"prefixRules,omitzero"`
-	// Balance and Survival are not set by [Summarize] either, because the metrics do not need these costly predictions.
-	Balance  Balance  `json:"balance,omitzero"`
-	Survival Survival `json:"survival,omitzero"`
+	// Problems, Balance and Survival are not set by [Summarize] either, because the metrics do not need these costly predictions.
+	Problems []Problem `json:"problems,omitempty"`
+	Balance  Balance   `json:"balance,omitzero"`
+	Survival Survival  `json:"survival,omitzero"`
 	// Eviction is nil unless the cluster has an eviction policy.
 	Eviction *Eviction `json:"eviction,omitempty"`
 	// Archive is nil unless the cluster is archived.
@@ -52,10 +52,14 @@ type Cluster struct {
 	CatchUpNotes []string `json:"catchUpNotes,omitempty"`
 	// ComparisonNotes names the partitions whose replicas should have been compared by now.
 	ComparisonNotes []string `json:"comparisonNotes,omitempty"`
+	// ZoneNotes names the nodes whose zone was probably forgotten or misspelled.
+	ZoneNotes []string `json:"zoneNotes,omitempty"`
 	// SentinelMaster is the node to which Sentinel clients are sent. It is zero until a client has asked.
 	SentinelMaster uint64 `json:"sentinelMaster,omitempty"`
 	// Links has the link between each pair of nodes. With more than 64 nodes, it has only the faulty and slow links.
 	Links []Link `json:"links"`
+
+	findings []finding
 }
 
 // A Directory describes the directory group.
@@ -92,6 +96,11 @@ type Node struct {
 	// SentinelAddress is the address of its Sentinel port, if it has one.
 	SentinelAddress string `json:"sentinelAddress,omitempty"`
 	State           string `json:"state"` // up, leaving, recovering, waiting, or no answer
+	// Condition and Reason are the parts of [Node.Describe]. The wording of the reason may change in any release.
+	Condition Condition `json:"condition"`
+	Reason    string    `json:"reason,omitempty"`
+	// BrokenReplicas counts its replicas that have stopped because of an error, or are damaged.
+	BrokenReplicas int `json:"brokenReplicas,omitempty"`
 	// Unreachable reports that the node gave no answer although other nodes hear it.
 	Unreachable bool `json:"unreachable,omitempty"`
 	// Lagging reports that one of its replicas does not keep up with its leader.
@@ -167,6 +176,10 @@ type Partition struct {
 	DataBytes      uint64 `json:"dataBytes"`
 	CallsPerSecond uint64 `json:"callsPerSecond"`
 
+	// Unavailable is [View.Unavailable].
+	Unavailable bool `json:"unavailable,omitempty"`
+
+	holders       []ring.NodeID
 	leaderUnknown bool // all its running replicas are unreachable
 }
 
@@ -237,8 +250,8 @@ func Summarize(v View) Cluster {
 	s.RedeliveryNotes = v.redeliveryNotes()
 	s.CatchUpNotes = v.catchUpNotes()
 	s.ComparisonNotes = s.comparisonNotes()
-	more := slices.Concat(linkWarnings(links), v.levelWarnings(), v.lockWarnings(), s.warnings(), v.lagWarnings(), s.archiveWarnings())
-	s.Warnings = append(v.PlacementWarnings(), more...)
+	s.ZoneNotes = v.zoneNotes()
+	s.addFindings(v, links)
 	return s
 }
 
@@ -283,60 +296,17 @@ func (v View) Node(m ring.Member) Node {
 	n.LastingWaits = lastingWaits(answer.Process.Waits)
 	for _, r := range answer.Replicas {
 		n.CallsPerSecond += r.CallRate
+		if r.Raft.Damaged || (r.Stopped != "" && r.Stopped != message.Restoring) {
+			n.BrokenReplicas++
+		}
 	}
 	for _, h := range answer.Hearings {
 		if h.Forgotten {
 			n.Forgotten = append(n.Forgotten, uint64(h.Node))
 		}
 	}
+	n.Condition, n.Reason = n.condition()
 	return n
-}
-
-// Describe returns the node's state, and any pending change of its membership.
-func (n Node) Describe() string {
-	parts := []string{n.State}
-	if n.Unreachable {
-		parts[0] = "unreachable from here"
-	}
-	if n.OutOfService {
-		parts = append(parts, "out of service")
-	}
-	if n.LeftBehind {
-		parts = append(parts, "left behind")
-	} else if n.Lagging {
-		parts = append(parts, "lagging")
-	}
-	if n.Distant {
-		parts = append(parts, "distant")
-	}
-	switch {
-	case n.Dead:
-		parts = append(parts, "dead")
-	case n.Down:
-		parts = append(parts, fmt.Sprint("dead in ", n.DeadIn))
-	}
-	if n.Membership != ring.Active.String() {
-		parts = append(parts, n.Membership)
-	}
-	if n.ForceHeal {
-		parts = append(parts, "healing forced")
-	}
-	if n.Replaces != 0 {
-		parts = append(parts, fmt.Sprint("replaces ", n.Replaces))
-	}
-	return strings.Join(parts, ", ")
-}
-
-// DescribeWithMarks is [Node.Describe], followed by the marks that keep leadership away from the node.
-func (n Node) DescribeWithMarks() string {
-	text := n.Describe()
-	if n.SlowDisk {
-		text += ", slow disk"
-	}
-	if n.Avoided {
-		text += ", avoided"
-	}
-	return text
 }
 
 func newReplicaStatus(id uint64, s message.Status, owners []ring.NodeID) Replica {
@@ -371,6 +341,7 @@ func strangers(c raft.Configuration, owners []ring.NodeID) string {
 // newPartitionStatus describes a partition.
 func (v View) newPartitionStatus(p int, first, last uint16, replicas []Replica) Partition {
 	s := Partition{Partition: p, FirstSlot: first, LastSlot: last, Replicas: replicas, Leader: v.Leader(p)}
+	s.Unavailable, s.holders = v.Unavailable(p), v.Holders(p)
 	var applied uint64
 	for _, r := range replicas {
 		reported, _ := v.Answers[r.Node].Replica(p)

@@ -2,8 +2,8 @@ package status
 
 import "fmt"
 
-// clusterModeWarnings reports that the nodes that have answered disagree about --cluster-mode.
-func (s Cluster) clusterModeWarnings() []string {
+// clusterModeFindings reports that the nodes that have answered disagree about --cluster-mode.
+func (s Cluster) clusterModeFindings() []finding {
 	var strict, mixed []uint64
 	for _, n := range s.Nodes {
 		if n.StrictCluster {
@@ -15,6 +15,9 @@ func (s Cluster) clusterModeWarnings() []string {
 	if len(strict) == 0 || len(mixed) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("--cluster-mode is strict on %s but not on %s, so cluster clients count some keys and subscribers more "+
-		"than once: restart the nodes with the same value", Numbered("node", strict), Numbered("node", mixed))}
+	const effect = "cluster clients count some keys and subscribers more than once"
+	return []finding{{
+		cause:       fmt.Sprintf("--cluster-mode is strict on %s but not on %s", Numbered("node", strict), Numbered("node", mixed)),
+		consequence: effect, effect: effect, remedy: "restart the nodes with the same value",
+	}}
 }

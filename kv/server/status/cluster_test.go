@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,7 +11,8 @@ import (
 
 func TestStatusHealthy(t *testing.T) {
 	s := Cluster{Nodes: []Node{{ID: 1, State: "up"}}, Partitions: []Partition{{Leader: 1}}}
-	if got := s.warnings(); got == nil || len(got) > 0 {
+	s.addFindings(View{}, nil)
+	if got := s.Warnings; got == nil || len(got) > 0 {
 		t.Errorf("warnings are %#v", got)
 	}
 }
@@ -35,11 +37,11 @@ func TestStatusMembers(t *testing.T) {
 
 func TestClusterModeWarning(t *testing.T) {
 	s := Cluster{Nodes: []Node{{ID: 1, State: "up", StrictCluster: true}, {ID: 2, State: NoAnswer}}}
-	if got := s.warnings(); len(got) > 0 {
+	if got := warningsOf(s.reportedFindings()); len(got) > 0 {
 		t.Errorf("a node without an answer causes %q", got)
 	}
 	s.Nodes[1].State = "up"
-	if got := s.warnings(); len(got) != 1 || !strings.Contains(got[0], "strict on node 1 but not on node 2") {
+	if got := warningsOf(s.reportedFindings()); len(got) != 1 || !strings.Contains(got[0], "strict on node 1 but not on node 2") {
 		t.Errorf("the warnings are %q", got)
 	}
 }
@@ -59,7 +61,7 @@ func TestStatusWarnings(t *testing.T) {
 	}
 	s.Partitions[2].Leader = 0
 	s.Partitions[2].Replicas[0] = Replica{Node: 3, Role: "stopped", Stopped: "it has gone astray"}
-	s.Warnings = s.warnings()
+	s.Warnings = slices.Sorted(slices.Values(warningsOf(s.reportedFindings())))
 	want := []string{
 		"node 1 is waiting for other nodes to confirm",
 		"node 2 started with a damaged journal",

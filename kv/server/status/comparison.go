@@ -29,8 +29,8 @@ func (p Partition) anyComparison(f func(Comparison) bool) bool {
 	return slices.ContainsFunc(p.Replicas, func(r Replica) bool { return f(r.Comparison) })
 }
 
-// comparisonWarnings reports the differences that no stopped replica explains.
-func (s Cluster) comparisonWarnings() []string {
+// comparisonFindings reports the differences that no stopped replica explains.
+func (s Cluster) comparisonFindings() []finding {
 	var partitions []int
 	for _, p := range s.Partitions {
 		isExplained := p.anyComparison(func(c Comparison) bool { return c.Quarantined })
@@ -41,7 +41,10 @@ func (s Cluster) comparisonWarnings() []string {
 	if len(partitions) == 0 {
 		return nil
 	}
-	return []string{GroupNames(partitions) + ": a comparison has found replicas with different data: run 'understudy compare'"}
+	return []finding{{
+		cause: GroupNames(partitions) + ": a comparison has found replicas with different data", remedy: "run 'understudy compare'",
+		effect: "reads may return wrong data",
+	}}
 }
 
 func (s Cluster) comparisonNotes() []string {

@@ -16,7 +16,7 @@ func TestComparisonsAreReported(t *testing.T) {
 		replicas := []Replica{{Comparison: comparisons[0]}, {Comparison: comparisons[1]}}
 		s.Partitions = append(s.Partitions, Partition{Partition: p, Leader: 1, Replicas: replicas})
 	}
-	if got := s.warnings(); len(got) != 1 || !strings.HasPrefix(got[0], "partition 1: a comparison has found") {
+	if got := warningsOf(s.reportedFindings()); len(got) != 1 || !strings.HasPrefix(got[0], "partition 1: a comparison has found") {
 		t.Errorf("the warnings are %q", got)
 	}
 	if got := s.comparisonNotes(); len(got) != 1 || !strings.HasPrefix(got[0], "partition 3: ") {

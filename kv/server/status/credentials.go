@@ -28,17 +28,26 @@ func newCredentials(c wire.Credentials) Credentials {
 	return Credentials{c.Rejected, at(c.CertificateExpiry), at(c.CAExpiry), c.CertificateExpiring, c.CAExpiring}
 }
 
-// warnings lists what needs attention, without naming the node.
-func (c Credentials) warnings() (list []string) {
+// findings lists what needs attention. Each cause continues the node's name.
+func (c Credentials) findings() (list []finding) {
 	if c.Rejected != "" {
-		list = append(list, "it has rejected a changed credential file and could not restart, so correct the file: "+c.Rejected)
+		list = append(list, finding{
+			cause:  ": it has rejected a changed credential file and could not restart, so correct the file: " + c.Rejected,
+			action: "correct the file, which the node then loads by itself", kind: "rejected",
+		})
 	}
+	const effect = "nothing fails before then. Afterwards, other nodes and clients refuse its certificate"
 	if c.CertificateExpiring {
-		list = append(list, "its certificate is valid only until "+c.CertificateExpiry.Format(time.RFC3339)+": renew it")
+		list = append(list, finding{
+			cause: ": its certificate is valid only until " + c.CertificateExpiry.Format(time.RFC3339), remedy: "renew it",
+			effect: effect, kind: "certificate",
+		})
 	}
 	if c.CAExpiring {
-		list = append(list, "the CA of its certificate is valid only until "+c.CAExpiry.Format(time.RFC3339)+
-			": add a new CA everywhere, and then renew the certificates")
+		list = append(list, finding{
+			cause:  ": the CA of its certificate is valid only until " + c.CAExpiry.Format(time.RFC3339),
+			remedy: "add a new CA everywhere, and then renew the certificates", effect: effect, kind: "CA",
+		})
 	}
 	return list
 }

@@ -27,40 +27,46 @@ func newDiskStatus(s wire.DiskStatus) *Disk {
 	return &Disk{State: s.State.String(), Size: s.Capacity, Free: s.Free, Room: s.Room, state: s.State}
 }
 
-// diskWarning describes a lack of disk space and its effect on the node, or returns "".
-func (n Node) diskWarning() string {
-	switch d := n.Disk; {
-	case !n.LeftBehind || d == nil:
-		return d.warning()
-	case d.state < wire.DiskFull:
-		return fmt.Sprintf("its disk has space again (%s), and it takes its roles back once it has caught up and the space has lasted", d.sizes())
+// diskFinding describes a lack of disk space. Its cause continues the node's name.
+func (n Node) diskFinding() (f finding, found bool) {
+	d := n.Disk
+	if d == nil || (d.state == wire.DiskOK && !n.LeftBehind) {
+		return f, false
+	}
+	sizes := fmt.Sprintf("%d of %d MiB free", d.Free/mib, d.Size/mib)
+	f = finding{
+		cause: ": its disk is full (" + sizes + ")", consequence: "its partitions reject writes that need more space",
+		remedy: "delete keys, add nodes, or free space on the volume", kind: "disk " + d.State,
+		effect: "writes that need more space get MISCONF in its partitions. Reads and deletions work",
+	}
+	switch {
+	case n.LeftBehind:
+		return n.leftBehindFinding(sizes), true
+	case d.state == wire.DiskLow:
+		f.cause = fmt.Sprintf(": its disk is nearly full (%s), and writes will be rejected after about %d MiB more", sizes, d.Room/mib)
+		f.consequence, f.effect = "", ""
+	case d.state == wire.DiskBlocked:
+		f.cause, f.consequence, f.remedy = f.cause+" and its reserve is used up", "it cannot write at all", "free space on the volume"
+		f.effect, f.impairs = "writes may get MISCONF in its partitions", true
+	case d.state != wire.DiskFull: // keys cannot move to other partitions in these states
+		f.remedy = "delete keys, free space on the volume, or replace the node"
+	}
+	return f, true
+}
+
+func (n Node) leftBehindFinding(sizes string) finding {
+	if n.Disk.state < wire.DiskFull {
+		const outlook = "it takes its roles back once it has caught up and the space has lasted"
+		return finding{cause: ": its disk has space again (" + sizes + "), and " + outlook, outlook: outlook, action: "wait", impairs: true, kind: "returning"}
 	}
 	rebuilt := "Its grace period is over, so its replicas are rebuilt"
 	if n.RebuiltIn > 0 {
 		rebuilt = fmt.Sprintf("In %v, its replicas are rebuilt", n.RebuiltIn)
 	}
-	return fmt.Sprintf("its disk stays full (%s), so it is left behind, and writes continue wherever a majority has space: free space on "+
-		"the volume, or replace the node. %s on other nodes, if there are any", n.Disk.sizes(), rebuilt)
-}
-
-func (d *Disk) sizes() string { return fmt.Sprintf("%d of %d MiB free", d.Free/mib, d.Size/mib) }
-
-// warning describes a disk state that needs attention, or returns "".
-func (d *Disk) warning() string {
-	if d == nil || d.state == wire.DiskOK {
-		return ""
+	return finding{
+		cause: ": its disk stays full (" + sizes + ")", consequence: "it is left behind, and writes continue only where a majority has space",
+		remedy: "free space on the volume, or replace the node. " + rebuilt + " on other nodes, if there are any",
+		effect: "no command fails, because its partitions have left it behind", impairs: true, kind: leftBehind,
+		action: "free space on its volume, or enlarge the volume. The node then catches up",
 	}
-	sizes := d.sizes()
-	switch d.state {
-	case wire.DiskLow:
-		return fmt.Sprintf("its disk is nearly full (%s), and writes will be rejected after about %d MiB more: delete keys, add nodes, or "+
-			"free space on the volume", sizes, d.Room/mib)
-	case wire.DiskBlocked:
-		return fmt.Sprintf("its disk is full (%s) and its reserve is used up, so it cannot write at all: free space on the volume", sizes)
-	case wire.DiskStarved, wire.DiskExhausted: // keys cannot move to other partitions in these states
-		return fmt.Sprintf("its disk is full (%s), so its partitions reject writes that need more space: delete keys, free space on the "+
-			"volume, or replace the node", sizes)
-	}
-	return fmt.Sprintf("its disk is full (%s), so its partitions reject writes that need more space: delete keys, add nodes, or "+
-		"free space on the volume", sizes)
 }

@@ -110,8 +110,8 @@ func (v View) Lag(id ring.NodeID, p int) raft.Index {
 	return leader.Raft.Commit - min(s.Raft.Delivered, leader.Raft.Commit)
 }
 
-// lagWarning describes the lagging replicas of a node, or returns "". Replicas with a warning of their own are left out.
-func (v View) lagWarning(id ring.NodeID) string {
+// lagFinding describes the lagging replicas of a node. Replicas with a finding of their own are left out.
+func (v View) lagFinding(id ring.NodeID) []finding {
 	var groups []int
 	var lag raft.Index
 	for _, p := range v.lagging[id] {
@@ -120,7 +120,7 @@ func (v View) lagWarning(id ring.NodeID) string {
 		}
 	}
 	if len(groups) == 0 {
-		return ""
+		return nil
 	}
 	distance := fmt.Sprintf("up to %d log entries behind", lag)
 	switch lag {
@@ -129,7 +129,12 @@ func (v View) lagWarning(id ring.NodeID) string {
 	case 1:
 		distance = "1 log entry behind"
 	}
-	return fmt.Sprintf("node %d is lagging in %s, %s: stop no other node until it has caught up", id, GroupNames(groups), distance)
+	return []finding{{
+		cause: fmt.Sprintf("node %d is lagging in %s, %s", id, GroupNames(groups), distance), remedy: "stop no other node until it has caught up",
+		outlook: "it catches up by itself, unless its disk, CPU or link is too slow",
+		action:  "stop no other node until 'understudy status --check' passes",
+		nodes:   []ring.NodeID{id}, impairs: true, explainedBy: []ring.NodeID{id}, kind: "lagging",
+	}}
 }
 
 // isUnreachable reports whether a member gives no answer, although a node that answers is receiving its heartbeats.
@@ -153,14 +158,14 @@ func (v View) unreachable() []ring.NodeID {
 // maxAddresses is how many unreachable addresses a warning lists.
 const maxAddresses = 4
 
-// reachWarning describes the members that are running but cannot be reached from this machine, or returns "".
-func (v View) reachWarning() string {
+// reachFinding describes the members that are running but cannot be reached from this machine.
+func (v View) reachFinding() (f finding, found bool) {
 	ids := v.unreachable()
 	if len(v.Answers) == 0 {
 		ids = MemberIDs(v.Map)
 	}
 	if len(ids) == 0 {
-		return ""
+		return f, false
 	}
 	var addresses []string
 	for _, id := range ids[:min(len(ids), maxAddresses)] {
@@ -178,8 +183,11 @@ func (v View) reachWarning() string {
 	default:
 		subject = Numbered("node", ids) + " are running, but their advertised addresses are"
 	}
-	return fmt.Sprintf("%s unreachable from here (%s): check from a host that can reach all nodes, or correct --advertise",
-		subject, strings.Join(addresses, ", "))
+	return finding{
+		cause:  fmt.Sprintf("%s unreachable from here (%s)", subject, strings.Join(addresses, ", ")),
+		remedy: "check from a host that can reach all nodes, or correct --advertise",
+		effect: "applications on this machine may not reach these addresses either", nodes: ids,
+	}, true
 }
 
 // reportedLeader is [View.Leader], or else the unreachable node that the replicas of the group p follow.
@@ -205,14 +213,12 @@ func (v View) lacksLeader(p int) bool {
 // Hazards lists why a stop of one node could stop the cluster although the other nodes are up: faulty links and lagging
 // replicas. Only a view from [Examine] has lagging replicas.
 func (v View) Hazards() []string {
-	return append(linkWarnings(v.links()), v.lagWarnings()...)
+	return warningsOf(append(linkFindings(v.links()), v.lagFindings()...))
 }
 
-func (v View) lagWarnings() (list []string) {
+func (v View) lagFindings() (list []finding) {
 	for _, m := range v.Members {
-		if text := v.lagWarning(m.ID); text != "" {
-			list = append(list, text)
-		}
+		list = append(list, v.lagFinding(m.ID)...)
 	}
 	return list
 }
@@ -226,11 +232,8 @@ func (v View) HazardsOf(id ring.NodeID) []string {
 		counts[l.From]++
 		counts[l.To]++
 	}
-	list := linkWarnings(slices.DeleteFunc(faulty, func(l Link) bool {
+	list := linkFindings(slices.DeleteFunc(faulty, func(l Link) bool {
 		return (l.From != id && l.To != id) || max(counts[l.From], counts[l.To]) > counts[id]
 	}))
-	if text := v.lagWarning(id); text != "" {
-		list = append(list, text)
-	}
-	return list
+	return warningsOf(append(list, v.lagFinding(id)...))
 }

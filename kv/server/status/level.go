@@ -96,13 +96,13 @@ func (v View) Holding(level uint64) (holding []ring.NodeID) {
 	return holding
 }
 
-// levelWarnings lists absent members that block the feature level, and memory limits that are not enforced. A
+// levelFindings lists absent members that block the feature level, and memory limits that are not enforced. A
 // member that is up and runs an older release needs no attention: that is a rolling upgrade. Neither does a limit that the
 // operator has not set, until the data reaches it.
-func (v View) levelWarnings() (list []string) {
+func (v View) levelFindings() (list []finding) {
 	s := v.levelStatus()
 	if len(ring.Without(s.Silent, v.unreachable())) > 0 {
-		list = append(list, s.String())
+		list = append(list, finding{cause: s.String(), action: "start, replace or remove these nodes", explainedBy: s.Silent})
 	}
 	var limited []ring.NodeID
 	for _, m := range v.Members {
@@ -111,8 +111,11 @@ func (v View) levelWarnings() (list []string) {
 		}
 	}
 	if s.Level < store.TypesLevel && len(limited) > 0 {
-		list = append(list, fmt.Sprintf("--max-memory is not enforced on %s: it needs feature level %d, and the cluster is at level %d",
-			directory.NodeNames(limited), store.TypesLevel, s.Level))
+		list = append(list, finding{
+			cause: fmt.Sprintf("--max-memory is not enforced on %s: it needs feature level %d, and the cluster is at level %d",
+				directory.NodeNames(limited), store.TypesLevel, s.Level),
+			action: "complete the upgrade: see 'understudy upgrade'",
+		})
 	}
 	return list
 }

@@ -193,8 +193,8 @@ func (v View) link(a, b ring.NodeID) Link {
 // shortest returns the shorter of two round trips, ignoring a zero, which means unknown.
 func shortest(a, b time.Duration) time.Duration { return cmp.Or(min(a, b), a, b) }
 
-// linkWarnings describes the faulty links. Links with the same fault and a node in common share a warning.
-func linkWarnings(links []Link) (list []string) {
+// linkFindings describes the faulty links. Links with the same fault and a node in common share a finding.
+func linkFindings(links []Link) (list []finding) {
 	faulty := slices.DeleteFunc(slices.Clone(links), func(l Link) bool { return !l.Faulty() })
 	for len(faulty) > 0 {
 		first := faulty[0]
@@ -206,8 +206,18 @@ func linkWarnings(links []Link) (list []string) {
 		for _, l := range group {
 			from[l.From], to[l.To] = true, true
 		}
-		text := describeFault(first, slices.Sorted(maps.Keys(from)), slices.Sorted(maps.Keys(to)))
-		list = append(list, text+": repair the network before you stop any node")
+		senders, receivers := slices.Sorted(maps.Keys(from)), slices.Sorted(maps.Keys(to))
+		suspects := slices.Concat(senders, receivers)
+		if len(senders) > 1 {
+			suspects = receivers
+		} else if len(receivers) > 1 {
+			suspects = senders
+		}
+		list = append(list, finding{
+			cause: describeFault(first, senders, receivers), remedy: "repair the network before you stop any node",
+			outlook: "the nodes reconnect by themselves once the network works", nodes: suspects, impairs: true,
+			action: "repair the network before you stop any node. 'understudy status --links' shows each link",
+		})
 		faulty = slices.DeleteFunc(faulty, func(l Link) bool {
 			return l.State == first.State && ((from[l.From] && to[l.To]) || (!l.Directed() && from[l.To] && to[l.From]))
 		})
@@ -244,7 +254,9 @@ func (s *Cluster) addLinks(links []Link) {
 		}
 	}
 	for i, n := range s.Nodes {
-		s.Nodes[i].Distant = 2*slow[n.ID] > len(s.Nodes)-1
+		n.Distant = 2*slow[n.ID] > len(s.Nodes)-1
+		n.Condition, n.Reason = n.condition()
+		s.Nodes[i] = n
 	}
 	s.Links = append([]Link{}, links...)
 	if len(s.Nodes) > maxLinkedNodes {

@@ -58,7 +58,7 @@ func TestAdviceForAFullNodeNamesLargeLibraries(t *testing.T) {
 		answer := withMemory(512, 205, 220)
 		answer.Replicas[0].Summary.LibraryBytes = libraries * mib
 		n := Node{ID: 1, Full: true, Memory: newMemory(answer)}
-		if got := strings.Join(n.warnings(), "\n"); !strings.Contains(got, want) {
+		if got := strings.Join(warningsOf(n.findings()), "\n"); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -69,7 +69,7 @@ func TestAutomaticLimitIsNoWarningAtALowFeatureLevel(t *testing.T) {
 		answer := withMemory(512, 100, 0)
 		answer.Process.AutomaticLimit = automatic
 		v := View{Map: ring.Map{Level: store.FirstLevel, Members: []ring.Member{{ID: 1}}}, Answers: map[ring.NodeID]wire.NodeStatus{1: answer}}
-		if got := v.levelWarnings(); (len(got) == 0) != automatic {
+		if got := warningsOf(v.levelFindings()); (len(got) == 0) != automatic {
 			t.Errorf("automatic: %v; warnings: %q", automatic, got)
 		}
 	}

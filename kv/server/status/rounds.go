@@ -71,8 +71,8 @@ func (v View) lockAge(p int) time.Duration {
 	return r.Locks.Age
 }
 
-// lockWarnings names the partitions with old locks, and the cause.
-func (v View) lockWarnings() []string {
+// lockFindings names the partitions with old locks, and the cause.
+func (v View) lockFindings() []finding {
 	var oldest time.Duration
 	locked := v.GroupsWhere(func(p int) bool { return v.lockAge(p) >= OldLockAge && !v.LacksMajority(p) })
 	for _, p := range locked {
@@ -81,14 +81,17 @@ func (v View) lockWarnings() []string {
 	if len(locked) == 0 {
 		return nil
 	}
-	var cause string
+	f := finding{effect: "commands on these keys wait, and then time out"}
 	switch coordinator := v.Leader(0); {
-	case coordinator == 0 || v.LacksMajority(0):
-		cause = "partition 0 cannot decide their transaction: start a majority of its nodes"
+	case coordinator == 0 || v.Unavailable(0):
+		f.cause, f.remedy, f.explainedBy = "partition 0 cannot decide their transaction", "start a majority of its nodes", v.Holders(0)
 	case v.Answers[coordinator].Coordinator.RoundAge >= oldest/2:
-		cause = "a large command or script is running across partitions: wait for it, and give its keys one hash tag in future"
+		f.cause, f.remedy = "a large command or script is running across partitions", "wait for it, and give its keys one hash tag in future"
+		f.outlook = "it ends with that command"
 	default:
-		cause = fmt.Sprintf("the coordinator on node %d has not released them: check that it can reach the other nodes, or restart it", coordinator)
+		f.cause = fmt.Sprintf("the coordinator on node %d has not released them", coordinator)
+		f.remedy, f.explainedBy = "check that it can reach the other nodes, or restart it", MemberIDs(v.Map)
 	}
-	return []string{fmt.Sprintf("%s: keys have been locked for %v, because %s", GroupNames(locked), oldest.Truncate(time.Second), cause)}
+	f.cause = fmt.Sprintf("%s: keys have been locked for %v, because %s", GroupNames(locked), oldest.Truncate(time.Second), f.cause)
+	return []finding{f}
 }

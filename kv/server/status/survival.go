@@ -15,11 +15,17 @@ type Survival struct {
 	// Nodes has an entry for each working node. Zones has an entry for each zone of these nodes, if any member names its zone.
 	Nodes []Loss `json:"nodes"`
 	Zones []Loss `json:"zones,omitempty"`
+	// Summary is one sentence about all losses. It is empty while some group is unavailable.
+	Summary string `json:"summary,omitempty"`
 	// Notes summarize the losses, and give advice.
 	Notes []string `json:"notes,omitempty"`
 
 	outageNotes []string // the notes about the losses that the cluster would not survive
+	advice      []string
 }
+
+// Advice returns the notes that suggest a change, without the notes that Summary stands for.
+func (s Survival) Advice() []string { return s.advice }
 
 // A Loss describes the failure of one node or one zone.
 type Loss struct {
@@ -44,10 +50,9 @@ func (v View) Survival() Survival {
 	s := Survival{Nodes: []Loss{}}
 	absent, zones := v.absent(MemberIDs(v.Map)), map[string][]ring.NodeID{}
 	for _, m := range v.Members {
-		isCutOff := m.Down && v.Answers[m.ID].Process.OutOfService
 		switch {
 		case slices.Contains(absent, m.ID):
-		case v.Answers[m.ID].Stuck || m.LeftBehind || isCutOff: // it runs, but is using up its grace period
+		case v.Answers[m.ID].Stuck || m.LeftBehind || v.isCutOff(m.ID): // it runs, but is using up its grace period
 			absent = append(absent, m.ID)
 		default:
 			s.Nodes = append(s.Nodes, Loss{Zone: m.Zone, Nodes: []uint64{m.ID}})
@@ -61,10 +66,19 @@ func (v View) Survival() Survival {
 	}
 	isAvailable := v.predictMajorities(&s)
 	v.predictHealing(&s, absent)
+	doubtsZones := len(v.zoneNotes()) > 0
+	if isAvailable {
+		s.Summary = s.summarize(doubtsZones)
+	}
 	if isAvailable && len(v.Members) > 1 { // an outage has its warnings
 		s.outageNotes = v.lossNotes(s, absent, noMajority)
-		survived := v.lossNotes(s, absent, noDirectory, tooFewNodes, tooManyDead, noCapacity, healsCompletely, unchecked)
-		s.Notes = slices.Concat(s.outageNotes, survived, v.loneNodeNotes(), v.directoryNotes())
+		promised := s
+		if doubtsZones {
+			promised.Zones = nil
+		}
+		survived := v.lossNotes(promised, absent, noDirectory, tooFewNodes, tooManyDead, noCapacity, healsCompletely, unchecked)
+		s.advice = slices.Concat(v.loneNodeNotes(), v.directoryNotes())
+		s.Notes = slices.Concat(s.outageNotes, survived, s.advice)
 	}
 	return s
 }
@@ -81,7 +95,7 @@ func (v View) predictMajorities(s *Survival) (isAvailable bool) {
 	isAvailable, s.ToleratedNodes = true, len(s.Nodes)
 	for _, p := range v.GroupsWhere(func(p int) bool { return !v.Spare(p) }) {
 		q := v.quorumOf(p, cuts, func(id ring.NodeID) bool { return lossesOf[id] != nil })
-		if !q.holdsWithout(nil) {
+		if !q.holdsWithout(nil) || v.cannotCommit(p) {
 			isAvailable, s.ToleratedNodes = false, 0
 			continue
 		}

@@ -39,7 +39,7 @@ func (v View) predictHealing(s *Survival, absent []ring.NodeID) {
 			loss.Healing = noMajority
 		case !v.Bootstrapped():
 			loss.Healing = noDirectory
-		case len(ring.Without(active, loss.Nodes)) < max(v.Replicas, min(len(v.DirectoryOwners), survey.SafeVoters)):
+		case v.hasTooFewNodes(ring.Without(active, loss.Nodes)):
 			loss.Healing = tooFewNodes
 		default:
 			loss.Healing = unchecked
@@ -74,6 +74,11 @@ func (v View) checkCapacityToHeal(losses []*Loss, absent []ring.NodeID) {
 			*loss = plain
 		}
 	}
+}
+
+// hasTooFewNodes reports whether so few nodes cannot hold all replicas of a group.
+func (v View) hasTooFewNodes(nodes []ring.NodeID) bool {
+	return len(nodes) < max(v.Replicas, min(len(v.DirectoryOwners), survey.SafeVoters))
 }
 
 func (v View) activeExcept(absent []ring.NodeID) (active []ring.NodeID) {

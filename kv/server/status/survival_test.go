@@ -95,7 +95,7 @@ func TestSurvivalNotes(t *testing.T) {
 			"node 4 would be more than 85% full: add nodes, or add disk space", "node 4, and could then heal",
 		}},
 		{"a zone holds the directory group", zonedCluster{"aaab-", 16, 3, 1, fixed}, nil, 1, []string{
-			`zone "a" would stop the directory group`, "any one node, and could", `the unnamed zone or zone "b", and could`,
+			`zone "a" would stop the directory group`, "any one node, and could", // node 5 puts the zones in doubt
 			`node 4 is alone in zone "b"`, "node 5 is alone in the unnamed zone", "--directory-placement matched",
 		}},
 		{"a large zone", zonedCluster{"aaabbcc", 16, 3, 1, matched}, nil, 1, []string{`zone "a", but would not heal by itself`, "any one node", `"b" or zone "c"`}},

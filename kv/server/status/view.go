@@ -5,7 +5,6 @@ package status
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -125,8 +124,18 @@ func (v View) LacksMajority(p int) bool {
 	return lacks(v.OwnersOf(p))
 }
 
-// Unavailable reports whether the group p has no leader or no majority, so that it cannot serve requests.
-func (v View) Unavailable(p int) bool { return v.lacksLeader(p) || v.LacksMajority(p) }
+// Unavailable reports whether the group p cannot serve requests, because it has no leader, no majority, or a leader that cannot commit.
+func (v View) Unavailable(p int) bool {
+	return v.lacksLeader(p) || v.LacksMajority(p) || v.cannotCommit(p)
+}
+
+// maxCommitWait is how long an entry may wait for its commit before its group counts as unavailable. Commands time out after that.
+const maxCommitWait = 5 * time.Second
+
+func (v View) cannotCommit(p int) bool {
+	_, leader := v.survey().Leader(p)
+	return leader.CommitWait >= maxCommitWait
+}
 
 // Works reports whether the replica of the group p on a node is intact and close behind its leader.
 func (v View) Works(id ring.NodeID, p int) bool {
@@ -146,129 +155,6 @@ func (v View) GroupsWhere(is func(p int) bool) (groups []int) {
 		}
 	}
 	return groups
-}
-
-// waits returns what the controller reports that it is waiting for.
-func (v View) waits() []wire.Wait { return v.Answers[v.Leader(ring.Directory)].Waits }
-
-// Backlog returns what remains until the replicas have settled. The controller knows best, because its release may place replicas
-// differently. The planner runs locally only for an assumed map, an older release, or a directory group without a leader.
-func (v View) Backlog() wire.Backlog {
-	backlog := v.Answers[v.Leader(ring.Directory)].Backlog
-	if backlog.Epoch != 0 && v.hasActualMap {
-		backlog.Undecided = backlog.Undecided || backlog.Epoch != v.Epoch
-		return backlog
-	}
-	backlog = planner.State{Survey: v.survey(), Goal: v.Goal}.Backlog()
-	backlog.Undecided = v.NoGoal != nil
-	return backlog
-}
-
-// An Obstacle keeps groups from working, or from moving to where they belong.
-type Obstacle struct {
-	groups []int // empty if the obstacle concerns the whole cluster
-	Reason string
-}
-
-// String names the groups and the reason.
-func (o Obstacle) String() string {
-	if len(o.groups) == 0 {
-		return o.Reason
-	}
-	return GroupNames(o.groups) + ": " + o.Reason
-}
-
-// Obstacles lists the groups without a majority, and why moves cannot begin or the partition count cannot change.
-func (v View) Obstacles() (list []Obstacle) {
-	if reason := v.reachWarning(); reason != "" {
-		list = append(list, Obstacle{Reason: reason})
-	}
-	if len(v.Answers) == 0 {
-		return list
-	}
-	stopped := v.GroupsWhere(v.LacksMajority)
-	for _, spare := range []bool{false, true} {
-		groups := slices.DeleteFunc(slices.Clone(stopped), func(p int) bool { return v.Spare(p) != spare })
-		var needed []ring.NodeID
-		for _, p := range groups {
-			needed = append(needed, ring.Without(v.absent(v.Holders(p)), needed)...)
-		}
-		reason := "no majority without " + directory.NodeNames(needed) +
-			": start the missing nodes; if they are permanently lost, see 'understudy recover --help'"
-		if spare {
-			reason = "spare and without keys, but " + reason
-		}
-		if len(groups) > 0 {
-			list = append(list, Obstacle{groups, reason})
-		}
-	}
-	if reason := v.resizeObstacle(); reason != "" {
-		list = append(list, Obstacle{Reason: reason})
-	}
-	for _, w := range v.waits() {
-		if w.Resize {
-			continue
-		}
-		if w.Partition == wire.WholeCluster {
-			list = append(list, Obstacle{Reason: w.Reason})
-			continue
-		}
-		if _, moves := v.Move(w.Partition); moves || slices.Contains(stopped, w.Partition) {
-			continue
-		}
-		i := slices.IndexFunc(list, func(o Obstacle) bool { return o.Reason == w.Reason })
-		if i < 0 {
-			i, list = len(list), append(list, Obstacle{Reason: w.Reason})
-		}
-		list[i].groups = append(list[i].groups, w.Partition)
-	}
-	return list
-}
-
-// PlacementWarnings lists what needs attention about members and the placement of replicas.
-func (v View) PlacementWarnings() []string {
-	list := []string{}
-	for _, o := range v.Obstacles() {
-		list = append(list, o.String())
-	}
-	list = append(list, v.withheldWarnings()...)
-	list = append(list, v.copyWarnings()...)
-	if !v.Bootstrapped() {
-		return list
-	}
-	if have := len(v.DirectoryOwners); have < survey.SafeVoters && min(len(v.Goal.DirectoryOwners), v.Replicas) >= survey.SafeVoters {
-		list = append(list, fmt.Sprintf("the directory group has only %d of %d replicas so far", have, len(v.Goal.DirectoryOwners)))
-	}
-	if v.lacksLeader(ring.Directory) {
-		list = append(list, "the directory group has no leader: membership and settings cannot change, and lost replicas are not rebuilt")
-	}
-	if len(v.withheld()) > 0 {
-		return list // the advice to remove a dead node would fill the other nodes
-	}
-	held := v.Held()
-	for _, m := range v.Members {
-		if v.Dead(m) && m.State != ring.Removing && held[m.ID] == 0 && !v.Answers[m.ID].Recovered {
-			list = append(list, fmt.Sprintf("node %d is dead and no longer holds any replicas: start it, or run 'understudy node remove %[1]d'", m.ID))
-		}
-	}
-	return list
-}
-
-// copyWarnings lists the partitions that work with fewer copies than the configured replication factor.
-func (v View) copyWarnings() (list []string) {
-	factor, advice := v.Settings.Replicas, ""
-	if v.Replicas < factor {
-		advice = fmt.Sprintf(": add nodes, or accept fewer replicas with 'understudy settings --replication-factor %d'", v.Replicas)
-	}
-	for up := factor - 1; up > 0; up-- {
-		short := v.GroupsWhere(func(p int) bool {
-			return p != ring.Directory && !v.Spare(p) && !v.LacksMajority(p) && len(v.Owners[p])-len(v.absent(v.Owners[p])) == up
-		})
-		if len(short) > 0 {
-			list = append(list, fmt.Sprintf("%s: only %d of %d replicas up%s", GroupNames(short), up, factor, advice))
-		}
-	}
-	return list
 }
 
 // A Move describes a replica move that is in progress.
@@ -311,18 +197,6 @@ func (m Move) String() string {
 		text += ": " + m.Waits
 	}
 	return text
-}
-
-// GroupNames names groups for people: "the directory and partitions 0-3,5".
-func GroupNames(groups []int) string {
-	groups = slices.Sorted(slices.Values(groups))
-	switch last := len(groups) - 1; {
-	case groups[last] != ring.Directory:
-		return Numbered("partition", groups)
-	case last > 0:
-		return ring.GroupName(ring.Directory) + " and " + Numbered("partition", groups[:last])
-	}
-	return ring.GroupName(ring.Directory)
 }
 
 // IsRemote reports whether a node is so far from the other replicas of one of several partitions that it should not lead it.

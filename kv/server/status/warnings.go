@@ -3,137 +3,185 @@ package status
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// A warning describes a problem with replicas of one node. It is reported once for all affected replicas.
-type warning struct {
-	node uint64
-	text string
-}
+const (
+	replaceNode     = "stop the node, and start it with --join on an empty data directory, which replaces it"
+	electionOutlook = "an election normally ends within seconds"
+	electionAction  = "run 'understudy status' again, and if it lasts, see 'understudy status --replicas --links'"
+)
 
-// warnings lists what needs attention in the answers of the nodes.
-func (s Cluster) warnings() []string {
-	list := []string{}
+// reportedFindings lists what needs attention in the answers of the nodes.
+func (s Cluster) reportedFindings() (list []finding) {
+	var members []ring.NodeID
 	for _, n := range s.Nodes {
-		n.Full = n.Full && s.Level.Level >= store.TypesLevel // below that level, levelWarnings reports that the limit is not enforced
-		list = append(list, n.warnings()...)
+		n.Full = n.Full && s.Level.Level >= store.TypesLevel // below that level, levelFindings reports that the limit is not enforced
+		list, members = append(list, n.findings()...), append(members, n.ID)
 	}
-	list = append(list, s.clusterModeWarnings()...)
-	list = append(list, s.comparisonWarnings()...)
-	concerns := map[warning][]int{}
-	for _, p := range s.Groups() {
-		if p.Leader == 0 && !p.leaderUnknown && p.Partition != ring.Directory {
-			c := warning{0, "no leader among the reachable replicas"}
-			concerns[c] = append(concerns[c], p.Partition)
-		}
-		for _, r := range p.Replicas {
-			if text := r.concern(); text != "" {
-				c := warning{r.Node, text}
-				concerns[c] = append(concerns[c], p.Partition)
-			}
+	list = slices.Concat(list, s.replicaFindings(), s.clusterModeFindings(), s.comparisonFindings())
+	for _, n := range s.Nodes {
+		list = append(list, n.serviceFindings(members)...)
+	}
+	var leaderless []int
+	for _, p := range s.Partitions {
+		if p.Leader == 0 && !p.leaderUnknown {
+			leaderless = append(leaderless, p.Partition)
 		}
 	}
-	for c, partitions := range concerns {
-		list = append(list, c.describe(partitions))
+	if len(leaderless) > 0 {
+		list = append(list, finding{
+			cause: GroupNames(leaderless) + ": no leader among the reachable replicas", effect: "commands for these partitions wait, and then fail",
+			outlook: electionOutlook, action: electionAction, explainedBy: s.holdersOf(leaderless),
+		})
 	}
-	slices.Sort(list)
 	return list
 }
 
-// warnings lists the problems of the node itself, as opposed to its replicas.
-func (n Node) warnings() (list []string) {
-	say := func(format string, args ...any) {
-		list = append(list, fmt.Sprintf("node %d"+format, append([]any{n.ID}, args...)...))
+func (s Cluster) holdersOf(partitions []int) (nodes []ring.NodeID) {
+	for _, p := range partitions {
+		nodes = append(nodes, s.Partitions[p].holders...)
 	}
+	return nodes
+}
+
+// about completes a finding whose cause continues the node's name.
+func (n Node) about(kind string, f finding) finding {
+	f.cause, f.kind, f.nodes = fmt.Sprint("node ", n.ID, f.cause), kind, []ring.NodeID{n.ID}
+	return f
+}
+
+// findings lists the faults of the node itself, as opposed to its replicas.
+func (n Node) findings() (list []finding) {
+	add := func(kind string, f finding) { list = append(list, n.about(kind, f)) }
 	if n.State == "waiting" {
-		say(" is waiting for other nodes to confirm that it has not used a different disk before: check that its data directory is correct")
-	}
-	if n.UsersUnconfirmed {
-		say(" refuses Redis clients, because its users may be outdated: start a majority of the directory group")
+		add("waiting", finding{
+			cause:  " is waiting for other nodes to confirm that it has not used a different disk before",
+			remedy: "check that its data directory is correct", outlook: "it starts once they have answered", impairs: true,
+		})
 	}
 	if n.Damaged {
-		say(" started with a damaged journal: see its log for details, and check the disk")
+		add("journal", finding{
+			cause: " started with a damaged journal", remedy: "see its log for details, and check the disk", impairs: true,
+			outlook: "healthy replicas repair its data by themselves, and the warning ends with its next restart",
+		})
 	}
-	if text := n.diskWarning(); text != "" {
-		say(": %s", text)
+	if f, found := n.diskFinding(); found {
+		add(f.kind, f)
 	}
 	if n.Stuck {
-		say(": its disk is not responding, so it cannot acknowledge writes: check the disk, or stop the node")
+		add("stuck", finding{
+			cause: ": its disk is not responding", consequence: "it cannot acknowledge writes", remedy: "check the disk, or stop the node",
+			outlook: "it continues as soon as the disk does", impairs: true,
+		})
 	}
 	if n.SlowDisk && !n.Stuck && n.State != NoAnswer {
-		say(": its disk is far slower than the other nodes' disks (syncs now take %s), so it leads only if no other node can: check the disk",
-			n.SyncLatency.Milliseconds())
-	}
-	if n.OutOfService {
-		say(" is out of service and turns away standalone clients, because it is cut off from most replicas, has poor links or was paused")
+		add("slow", finding{
+			cause:       fmt.Sprintf(": its disk is far slower than the other nodes' disks (syncs now take %s)", n.SyncLatency.Milliseconds()),
+			consequence: "it leads only if no other node can", remedy: "check the disk", impairs: true,
+			outlook: "it leads again once its disk has stayed fast",
+		})
 	}
 	if n.DirectoryDeleted {
-		say(": its data directory was deleted or moved, so its data is only in memory and its partitions reject new data: run " +
-			"'understudy backup' now, and stop no node before that")
+		add("deleted", finding{
+			cause: ": its data directory was deleted or moved", consequence: "its data is only in memory and its partitions reject new data",
+			remedy: "run 'understudy backup' now, and stop no node before that",
+			effect: "writes that add data get MISCONF, and a stop of this node may lose its data",
+		})
 	} else if n.MissingFile != "" {
-		say(": %s was deleted from its data directory, so it would restart with damaged data or not at all: take a backup, and replace "+
-			"the node", n.MissingFile)
+		add("file", finding{
+			cause: ": " + n.MissingFile + " was deleted from its data directory", consequence: "it would restart with damaged data or not at all",
+			remedy: "take a backup, and replace the node", action: "run 'understudy backup'. Then " + replaceNode,
+		})
 	}
-	for _, text := range n.Credentials.warnings() {
-		say(": %s", text)
+	for _, f := range n.Credentials.findings() {
+		add(f.kind, f)
 	}
 	if n.Full {
-		say(" has reached --max-memory, so its partitions reject writes that need more memory: %s, add nodes, or raise the limit",
-			n.Memory.deletionAdvice())
+		add(fullMemory, finding{
+			cause: " has reached --max-memory", consequence: "its partitions reject writes that need more memory",
+			remedy: n.Memory.deletionAdvice() + ", add nodes, or raise the limit",
+			effect: "writes that need more memory get OOM in its partitions. Reads and deletions work",
+		})
 	}
+	const forgetful = ": its record of other nodes' disks is damaged"
 	switch {
 	case len(n.Forgotten) > 0:
-		say(": its record of other nodes' disks is damaged, so it would not notice if %s restarted with a different disk: check the disk", Numbered("node", n.Forgotten))
+		add("forgotten", finding{
+			cause: forgetful, remedy: "check the disk", action: "check the disk. Then " + replaceNode,
+			consequence: fmt.Sprintf("it would not notice if %s restarted with a different disk", Numbered("node", n.Forgotten)),
+		})
 	case n.Forgetful:
-		say(": its record of other nodes' disks is damaged, but nothing essential was lost: check the disk")
+		add("forgetful", finding{
+			cause: forgetful + ", but nothing essential was lost", remedy: "check the disk", action: "check the disk. Then " + replaceNode,
+		})
 	}
 	return list
 }
 
-func (r Replica) concern() string {
-	switch {
-	case r.Stopped != "":
-		return "replica stopped: " + r.Stopped
-	case r.Damaged && r.Alone:
-		return "damaged, and there is no other replica to repair it from"
-	case r.Damaged:
-		return "damaged, and cannot vote until the other replicas have repaired it"
+// The kinds of findings whose outlook needs a prediction.
+const fullMemory, leftBehind = "memory", "left behind"
+
+// serviceFindings says which clients the node refuses. The cause usually lies with other members, or with its links to them.
+func (n Node) serviceFindings(members []ring.NodeID) (list []finding) {
+	if n.UsersUnconfirmed {
+		list = append(list, n.about("users", finding{
+			cause: " refuses Redis clients, because its users may be outdated", remedy: "start a majority of the directory group",
+			effect: "its Redis clients must use another node", outlook: "it serves them once it reaches the directory group", explainedBy: members,
+		}))
 	}
-	return ""
+	if n.OutOfService {
+		list = append(list, n.about("service", finding{
+			cause:  " is out of service and turns away standalone clients, because it is cut off from most replicas, has poor links or was paused",
+			effect: "its clients must use another node", outlook: "it serves them again once its links have stayed good",
+			action: "check its links with 'understudy status --links'", impairs: true, explainedBy: members,
+		}))
+	}
+	return list
 }
 
-func (c warning) describe(partitions []int) string {
-	where := GroupNames(partitions)
-	if c.node == 0 {
-		return where + ": " + c.text
+// replicaFindings has one finding for the replicas of a node that have the same fault.
+func (s Cluster) replicaFindings() (list []finding) {
+	type fault struct {
+		node                        uint64
+		stopped                     string
+		damaged, alone, quarantined bool
 	}
-	return fmt.Sprintf("node %d, %s: %s", c.node, where, c.text)
-}
-
-// Numbered formats a noun with a list of ascending numbers, as in "partitions 0-3,5".
-func Numbered[N int | uint64](kind string, numbers []N) string {
-	if len(numbers) > 1 {
-		kind += "s"
-	}
-	return kind + " " + Ranges(numbers)
-}
-
-// Ranges formats ascending numbers as ranges, such as 0-3,5.
-func Ranges[N int | uint64](numbers []N) string {
-	var parts []string
-	for i := 0; i < len(numbers); {
-		first := i
-		for i++; i < len(numbers) && numbers[i] == numbers[i-1]+1; i++ {
+	var faults []fault
+	groups := map[fault][]int{}
+	for _, p := range s.Groups() {
+		for _, r := range p.Replicas {
+			if r.Stopped == "" && !r.Damaged {
+				continue
+			}
+			f := fault{r.Node, r.Stopped, r.Damaged && r.Stopped == "", r.Alone && r.Stopped == "", r.Comparison.Quarantined}
+			if groups[f] == nil {
+				faults = append(faults, f)
+			}
+			groups[f] = append(groups[f], p.Partition)
 		}
-		part := fmt.Sprint(numbers[first])
-		if i-first > 1 {
-			part += fmt.Sprintf("-%d", numbers[i-1])
-		}
-		parts = append(parts, part)
 	}
-	return strings.Join(parts, ",")
+	for _, fault := range faults {
+		f := finding{cause: "replica stopped: " + fault.stopped, nodes: []ring.NodeID{fault.node}, impairs: true}
+		switch {
+		case fault.quarantined:
+			f.action = fmt.Sprintf("check with 'understudy compare' which replicas are right, and run 'understudy node rebuild %d'", fault.node)
+		case fault.stopped == message.Restoring:
+			f.outlook, f.action, f.explainedBy = "it starts by itself when its data is loaded", "wait", f.nodes
+		case fault.stopped != "":
+			f.outlook = "after the grace period, another node takes the replica over if there is one"
+			f.action = "keep the node's log, and see docs/troubleshooting.md before you restart it"
+		case fault.alone:
+			f.cause, f.action = "damaged, and there is no other replica to repair it from", "restore a backup, or see 'understudy recover --help'"
+		default:
+			f.cause, f.explainedBy = "damaged, and cannot vote until the other replicas have repaired it", f.nodes
+			f.outlook, f.action = "a healthy majority repairs it, usually within seconds", "restart no node meanwhile, and check the disk"
+		}
+		f.cause = fmt.Sprintf("node %d, %s: %s", fault.node, GroupNames(groups[fault]), f.cause)
+		list = append(list, f)
+	}
+	return list
 }

@@ -25,8 +25,8 @@ func (v View) withheld() (list []Withheld) {
 	return list
 }
 
-// withheldWarnings gives the sizes of the withheld replicas. [View.Obstacles] has the reasons and the remedies.
-func (v View) withheldWarnings() (list []string) {
+// withheldFindings gives the sizes of the withheld replicas. [View.Obstacles] has the reasons and the remedies.
+func (v View) withheldFindings() (list []finding) {
 	const mebibyte = 1 << 20
 	for _, w := range v.withheld() {
 		text := fmt.Sprintf("%s: the missing copies need %s of memory and %s of disk space on node %d",
@@ -34,7 +34,7 @@ func (v View) withheldWarnings() (list []string) {
 		if w.NeededLimit > 0 {
 			text += fmt.Sprintf(", and a memory limit of at least %dMiB there", (w.NeededLimit+mebibyte-1)/mebibyte)
 		}
-		list = append(list, text)
+		list = append(list, finding{cause: text, action: "add a node, or raise that limit", explainedBy: MemberIDs(v.Map)})
 	}
 	return list
 }

@@ -50,7 +50,7 @@ func (s balanceStatus) print(out io.Writer) error {
 		if percent, isKnown := s.PercentFull[n.ID]; isKnown {
 			full = fmt.Sprint(percent, "%")
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", n.ID, n.DescribeWithMarks(), memoryCell(n.Memory), full, callsCell(n))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", n.ID, n.Describe(), memoryCell(n.Memory), full, callsCell(n))
 	}
 	printExceptions(w, s.Exceptions)
 	printChanges(w, "Requested moves", s.Requested)

@@ -196,7 +196,7 @@ func TestAdminVerbs(t *testing.T) {
 		{name: "drain", do: change(drain, "4"), changes: true, says: "to drop: 3, from node 4…with --wait"},
 		{name: "by addresses", do: change(drain, "N4:7100", "n4:7000"), flags: wait, later: reachGoal, changes: true,
 			says: "0 of 3 replicas…drained node 4\n"},
-		{name: "dry run", do: change(remove, "4"), flags: dry, says: "dry run…to copy: 3…up, removing"},
+		{name: "dry run", do: change(remove, "4"), flags: dry, says: "dry run…to copy: 3…leaving (removing)"},
 		{name: "dry run refused", do: change(remove, "3", "4"), flags: dry, code: 1, says: "Add a node first"},
 		{name: "unknown address", do: change(remove, "n9:7100"), code: 1, says: "no node has the address"},
 		{name: "remove", do: change(remove, "4"), flags: wait, later: reachGoal, changes: true, says: "removed node 4"},

@@ -26,22 +26,20 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show the state of the cluster's nodes, partitions and replicas",
-		Long: `Query every node and print the state of the cluster. Warnings come first, followed by the
-nodes, the partitions, the work across partitions and any replica moves in progress. The
-last line says whether the cluster is healthy.
+		Long: `Query every node and print the state of the cluster. In a terminal, that is one screen: the
+verdict, each problem with its effect and the next step, the nodes, the troubled partitions,
+and what the cluster would survive. With --all, or into a pipe, it is every warning, note
+and table.
 
-Notes predict whether the cluster would survive the loss of each node and zone, on top of
-its present failures, and whether it could then heal. They do not fail --check.
-
-MEMORY is the size of a node's keys and values, and its limit for them. DISK-FREE is the
-free space of its whole volume. REPLICAS lists the nodes that run a replica of a partition.
+A node is up, starting, leaving, impaired, unreachable, down or dead. MEMORY is the share of
+its memory limit that keys and values use. DISK is the used share of its whole volume.
 CALLS/S is the recent rate of reads and writes at a partition's leader, or at all leaders
 of a node. A script counts once, and a command such as MGET counts once for each key.
-The row "directory" is the Raft group that holds the cluster map.
+The partition "directory" is the Raft group that holds the cluster map.
 
-With --check, the exit code is 1 if there is a warning or a node is not up. That includes
-nodes that cannot hear each other, lagging replicas and stalled disks, so run it before you
-stop a node. To check a single node, use 'understudy ready'.`,
+With --check, the exit code is 1 if there is a problem. That includes nodes that cannot hear
+each other, lagging replicas and stalled disks, so run it before you stop a node. Notes do
+not count. To check a single node, use 'understudy ready'.`,
 		Args: cli.Exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.WithObserver(cmd.Context(), cmd.ErrOrStderr(), func(ctx context.Context, c *router.Client) error {
@@ -51,28 +49,35 @@ stop a node. To check a single node, use 'understudy ready'.`,
 	}
 	f.Add(cmd.Flags())
 	cmd.Flags().BoolVar(&report.asJSON, "json", false, "print the result as JSON")
-	cmd.Flags().BoolVar(&report.replicas, "replicas", false, "also print one line per replica")
-	cmd.Flags().BoolVar(&report.links, "links", false, "also print the state and round trip of each link between two nodes")
-	cmd.Flags().BoolVar(&report.check, "check", false, "exit with code 1 if there is a warning or a node is not up")
+	cmd.Flags().BoolVar(&report.all, "all", false, "print every warning, note and table, also in a terminal")
+	cmd.Flags().BoolVar(&report.replicas, "replicas", false, "like --all, with one line per replica")
+	cmd.Flags().BoolVar(&report.links, "links", false, "like --all, with the state and round trip of each link between two nodes")
+	cmd.Flags().BoolVar(&report.check, "check", false, "exit with code 1 if there is a problem")
 	return cmd
 }
 
 // A statusReport holds the options of the status subcommand.
-type statusReport struct{ asJSON, replicas, links, check bool }
+type statusReport struct{ asJSON, all, replicas, links, check bool }
 
 func (r statusReport) run(ctx context.Context, out io.Writer, nodes status.Nodes) error {
 	v := status.Examine(ctx, nodes)
 	s := status.Summarize(v)
 	s.PrefixRules, s.Survival, s.Balance = v.PrefixRules(), v.Survival(), v.PlanBalance()
-	if err := r.print(out, s); err != nil || !r.check || s.Sound() {
+	s.Problems = v.Problems(s)
+	if err := r.print(out, v, s); err != nil || !r.check || s.Sound() {
 		return err
 	}
 	return &cli.ExitError{Code: cli.ExitFailure}
 }
 
-func (r statusReport) print(out io.Writer, s status.Cluster) error {
+func (r statusReport) print(out io.Writer, v status.View, s status.Cluster) error {
 	if r.asJSON {
 		return json.NewEncoder(out).Encode(s)
+	}
+	if wantsTables := r.all || r.replicas || r.links; terminal.File(out) != nil && !wantsTables {
+		const usualWidth = 80
+		_, err := fmt.Fprint(out, overview{v, s, cmp.Or(terminal.Width(out), usualWidth)})
+		return err
 	}
 	err := printStatus(out, s, r.replicas)
 	if err == nil && r.links {
@@ -139,11 +144,16 @@ func (shown portColumns) cells(n status.Node) (text string) {
 	return text
 }
 
+// generalNotes returns the notes about the cluster's work, the most urgent first.
+func generalNotes(s status.Cluster) []string {
+	return slices.Concat(s.WaitNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(),
+		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.CatchUpNotes, s.ComparisonNotes)
+}
+
 // printStatus writes the tables of status, optionally with a line for each replica.
 func printStatus(out io.Writer, s status.Cluster, replicas bool) error {
 	printWarnings(out, s.Warnings)
-	printRemarks(out, "NOTE", slices.Concat(s.WaitNotes, s.RedeliveryNotes, s.LinkNotes(), s.UpgradeNotes(),
-		s.PartitionNotes(), s.MemoryNotes, s.ArchiveNotes(), s.CatchUpNotes, s.ComparisonNotes))
+	printRemarks(out, "NOTE", slices.Concat(s.ZoneNotes, generalNotes(s)))
 	printRemarks(out, "NOTE", s.PrefixRules.Notes)
 	printRemarks(out, "NOTE", s.Balance.Notes)
 	printRemarks(out, "NOTE", s.Survival.Notes)
@@ -195,7 +205,7 @@ func printNodeTables(w *tabwriter.Writer, nodes []status.Node) {
 		if n.Disk != nil {
 			free = terminal.Size(int64(n.Disk.Free))
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.DescribeWithMarks(), memoryCell(n.Memory), free)
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%s\n", n.ID, textCell(n.Address), textCell(n.Redis), n.Describe(), memoryCell(n.Memory), free)
 	}
 	if ports := portColumnsOf(nodes); len(ports) > 0 {
 		fmt.Fprintf(w, "\nNODE%s\n", ports.headings())

@@ -86,7 +86,7 @@ func TestSubcommandsReportFaultyLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"WARNING  " + fault, "up, slow disk, avoided", "Sentinel master: node 1 at 10.0.0.1:6379\n", "1<->2  ok       0.3 ms\n", "3->2   one-way  -\n",
+		"WARNING  " + fault, "impaired (slow disk, avoided)", "Sentinel master: node 1 at 10.0.0.1:6379\n", "1<->2  ok       0.3 ms\n", "3->2   one-way  -\n",
 	} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("status lacks %q:\n%s", want, out.String())

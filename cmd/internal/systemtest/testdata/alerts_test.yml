@@ -18,16 +18,16 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
-              summary: Partitions have no leader or no majority.
-              description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see which nodes are missing."
+              summary: Partitions are unavailable.
+              description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see the cause."
       - {alertname: UnderstudyPartitionUnavailable, eval_time: 10m, exp_alerts: []}
       - alertname: UnderstudyPartitionUnavailable
         eval_time: 13m
         exp_alerts:
           - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
-              summary: Partitions have no leader or no majority.
-              description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see which nodes are missing."
+              summary: Partitions are unavailable.
+              description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see the cause."
 
   - name: a node that stays down fires in any job, and other programs do not
     interval: 1m
@@ -64,7 +64,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: understudy, node: "3"}
             exp_annotations:
-              summary: Other nodes cannot reach a member.
+              summary: A node is down for some of the other nodes.
               description: "Node 3 of understudy is silent for 2 of its peers. Start it, or repair the network."
 
   - name: one link flaps, one is silent, and one fails briefly
@@ -99,7 +99,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: understudy, node: "2"}
             exp_annotations:
-              summary: A node does not keep up with its leaders.
+              summary: A node is impaired, because it does not keep up with its leaders.
               description: "Node 2 of understudy is lagging. Check its links and its disk, and stop no other node meanwhile."
 
   - name: a file is deleted, a renewal is rejected, and a CA expires
@@ -149,7 +149,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: understudy, instance: a}
             exp_annotations:
-              summary: A node is running but not ready.
+              summary: A node is not ready, because it is starting or impaired.
               description: "The cluster cannot rely on a. Its path /readyz?verbose gives the reason."
 
   - name: all metrics disappear
@@ -210,11 +210,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: understudy, code: disk_stuck, instance: a}
             exp_annotations:
-              summary: A disk is stuck or a replica has stopped.
+              summary: A node is impaired, because its disk does not respond or a replica has stopped.
               description: "a reports disk_stuck. Read its log and check its disk."
           - exp_labels: {severity: critical, job: understudy, code: stopped, instance: b}
             exp_annotations:
-              summary: A disk is stuck or a replica has stopped.
+              summary: A node is impaired, because its disk does not respond or a replica has stopped.
               description: "b reports stopped. Read its log and check its disk."
 
   - name: a node is full
@@ -230,11 +230,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: understudy, code: disk_full, instance: a}
             exp_annotations:
-              summary: A full node rejects writes.
+              summary: A node is impaired, because its memory or disk is full.
               description: "a reports disk_full, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
           - exp_labels: {severity: critical, job: understudy, code: memory_full, instance: b}
             exp_annotations:
-              summary: A full node rejects writes.
+              summary: A node is impaired, because its memory or disk is full.
               description: "b reports memory_full, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
 
   - name: a volume fills up, or lacks room for compaction

@@ -10,7 +10,7 @@ import { recordWaits, showWaits } from './waits.js'
 /**
  * @typedef {{id: number, address: string, redis: string, zone: string, state: string, answered: boolean, up: boolean,
  *   version: string, uptime: number, commands: number, failures: number, dataBytes: number, maxMemory: number,
- *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, lagging: boolean, sentinel?: string, standalone?: string,
+ *   diskFree: number, diskSize: number, syncLatency: number, slowDisk: boolean, sentinel?: string, standalone?: string,
  *   waits?: import('./waits.js').Reading, clients?: import('./waits.js').Reading}} Member
  * @typedef {{node: number, state: string, lag?: number, bytes?: number, moving?: 'in' | 'out'}} Replica
  * @typedef {{id: number, slots: [number, number], available: boolean, leader: number, keys: number, commit: number,
@@ -125,7 +125,7 @@ function showMessages(c) {
     list.push(message('critical', 'Unavailable', `${formatNumber(unavailable)} of ${counted(c.partitions.length, 'partition', 'partitions')} cannot serve requests.`))
   }
   if (absent.length > 0) {
-    list.push(message('warning absent', 'Not up', absent.map((n) => `node ${n.id} (${n.state})`).join(', ')))
+    list.push(message('warning absent', 'Not up', absent.map((n) => `node ${n.id} is ${n.state}`).join('; ')))
   }
   for (const text of c.warnings ?? []) list.push(message('warning reported', 'Warning', text))
   document.title = `${list.length > 0 ? '⚠ ' : ''}${c.name && c.name !== DEFAULT_NAME ? c.name : 'Cluster'} · Understudy`
@@ -204,7 +204,7 @@ function showNodes(c) {
   /** @type {{title: string, numeric?: boolean, hidden?: boolean, cell: (n: Member) => HTMLElement}[]} */
   const all = [
     { title: 'Node', cell: (n) => el('th', { scope: 'row' }, String(n.id)) },
-    { title: 'State', cell: (n) => el('td', { class: !n.answered ? 'bad' : !n.up || n.lagging || n.slowDisk ? 'warn' : '' }, n.state) },
+    { title: 'State', cell: (n) => el('td', { class: !n.answered ? 'bad' : !n.state.startsWith('up') ? 'warn' : '' }, n.state) },
     { title: 'Sentinel', hidden: !c.master, cell: (n) => text(n.id === c.master ? 'master' : '') },
     { title: 'Addresses', cell: addresses },
     { title: 'Zone', hidden: !c.nodes.some((n) => n.zone), cell: (n) => text(n.zone) },
