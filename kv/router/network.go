@@ -88,7 +88,10 @@ func discover(ctx context.Context, c Config) (tcp.Answer, error) {
 		}
 		failures = append(failures, answer.Err)
 	}
-	failure, summary := errors.Join(failures...), "no node of the cluster answers"
+	failure, summary := errors.Join(failures...), "none of the given nodes answers"
+	if len(failures) == 1 {
+		summary = "the node does not answer"
+	}
 	if errors.Is(failure, ErrSecret) || slices.ContainsFunc(failures, refusesLogin) {
 		summary = "authentication failed"
 	}

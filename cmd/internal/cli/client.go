@@ -80,7 +80,7 @@ func ExplainConnect(err error) error {
 	case errors.Is(err, client.ErrSecret):
 		return &ExitError{Code: ExitFailure, Cause: err} // final, even for subcommands that wait
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w\nCheck that the cluster is running, and that --addr is the peer address of a node", err)
+		return fmt.Errorf("%w\nCheck that the node is running, and that --addr is its peer address", err)
 	}
 	return err
 }

@@ -58,7 +58,7 @@ func TestLongValues(t *testing.T) {
 
 func TestRefusedConnectionSuggestsAFix(t *testing.T) {
 	code, _, errs := understudy(t, "get", "k", "--addr", unusedAddress(t))
-	if code != cli.ExitFailure || !strings.Contains(errs, "connection refused\nCheck that the cluster is running") {
+	if code != cli.ExitFailure || !strings.Contains(errs, "connection refused\nCheck that the node is running") {
 		t.Errorf("exit code %d, %s", code, errs)
 	}
 }

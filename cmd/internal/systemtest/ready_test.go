@@ -36,6 +36,13 @@ func TestRollingRestart(t *testing.T) {
 		if code, errs := askReady(t, p, i, "0s"); code != cli.ExitFailure || !strings.Contains(errs, "refused") {
 			t.Errorf("a node that is down: exit code %d, %s", code, errs)
 		}
+		other := p.PeerAddress((i + 1) % 3)
+		for _, addresses := range []string{other + "," + p.PeerAddress(i), p.PeerAddress(i) + "," + other} {
+			code, _, errs := understudy(t, "ready", "--addr", addresses, "--wait", "0s")
+			if code != cli.ExitFailure || !strings.Contains(errs, "ready nodes: 1 of 2\n"+p.PeerAddress(i)+": client: the node does not answer") {
+				t.Errorf("one of two nodes is down: exit code %d, %s", code, errs)
+			}
+		}
 		if err := p.Start(i); err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,16 +49,9 @@ command then prints a warning. Before you stop a node, use 'understudy status --
 			if err := f.Validate(); err != nil {
 				return cli.Usage(err) // with no address, the loop below would report success
 			}
-			end := time.Now().Add(wait)
-			var last status.View
-			for _, address := range f.Addresses {
-				one := f
-				one.Addresses = []string{address}
-				v, err := AwaitReady(cmd.Context(), one, end)
-				if err != nil {
-					return err
-				}
-				last = v
+			last, err := awaitAllReady(cmd.Context(), f, time.Now().Add(wait))
+			if err != nil {
+				return err
 			}
 			warnOfOthers(cmd.ErrOrStderr(), last)
 			fmt.Fprintln(cmd.OutOrStdout(), "ready")
@@ -68,6 +62,26 @@ command then prints a warning. Before you stop a node, use 'understudy status --
 	cmd.Flags().DurationVar(&wait, "wait", time.Second, "maximum time to wait for the node to become ready")
 	cli.SetDurationParser(cmd.Flags().Lookup("wait"), cli.ParseSeconds)
 	return cmd
+}
+
+// awaitAllReady is [AwaitReady] for each address in f. Its error names every node that is not ready.
+func awaitAllReady(ctx context.Context, f cli.ClientFlags, end time.Time) (last status.View, err error) {
+	var failures []error
+	for _, address := range f.Addresses {
+		one := f
+		one.Addresses = []string{address}
+		last, err = AwaitReady(ctx, one, end)
+		if len(f.Addresses) == 1 || errors.As(err, new(*cli.ExitError)) || ctx.Err() != nil {
+			return last, cmp.Or(err, ctx.Err())
+		}
+		if err != nil {
+			failures = append(failures, fmt.Errorf("%s: %w", address, err))
+		}
+	}
+	if len(failures) > 0 {
+		return last, fmt.Errorf("ready nodes: %d of %d\n%w", len(f.Addresses)-len(failures), len(f.Addresses), errors.Join(failures...))
+	}
+	return last, nil
 }
 
 // AwaitReady waits until the node at the address in f is ready. If it is not ready by the time end, the error lists the
