@@ -223,6 +223,9 @@ func (t *Transport) refuse(conn net.Conn, err error) {
 	if closedSilently(err) {
 		return
 	}
+	if r, ok := errors.AsType[*Refusal](err); ok && successorIn(r) != 0 && t.addressOf(r.Dialled) == "" {
+		return // this node has taken over the address, and the dialer is still looking for its predecessor
+	}
 	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	t.warnings.warn("refuse "+host+kind(err), "connection refused",
 		"address", conn.RemoteAddr().String(), "reason", err.Error())

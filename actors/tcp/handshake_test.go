@@ -28,6 +28,10 @@ func TestRefusals(t *testing.T) {
 			"wrong node", Config{Node: 2}, Config{Node: 1}, 3,
 			"node 2 tried to reach node 3, but node 1 answers at this address: correct the address of node 3",
 		}, {
+			"swapped addresses", Config{Node: 2, Peers: map[actors.NodeID]string{3: "127.0.0.1:1"}},
+			Config{Node: 3, Peers: map[actors.NodeID]string{1: "127.0.0.1:1"}}, 1,
+			"node 2 tried to reach node 1, but node 3 answers at this address: correct the address of node 1",
+		}, {
 			"wrong cluster of a client", Config{Node: actors.ClientBit | 6, Cluster: 9}, Config{Node: 1}, 1,
 			"client c6 belongs to cluster 9, but node 1 belongs to cluster 7",
 		}, {
@@ -38,8 +42,8 @@ func TestRefusals(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			acceptor := start(t, test.acceptor)
-			test.dialler.Peers = map[actors.NodeID]string{test.dialled: acceptor.addr()}
 			dialler := start(t, test.dialler)
+			dialler.Learn(test.dialled, acceptor.addr())
 			dialler.Send(dialler.ref("a"), actors.Ref{Node: test.dialled, Name: "b"}, "m")
 			acceptor.logs(test.want)
 			dialler.logs(test.want)
@@ -50,6 +54,34 @@ func TestRefusals(t *testing.T) {
 				t.Error("the message was delivered despite the refusal")
 			}
 		})
+	}
+}
+
+// Node 4 has replaced node 1 at its address. That is no mistake, whether or not the dialer has heard of node 4.
+func TestReplacementAtSameAddress(t *testing.T) {
+	for _, known := range []bool{false, true} {
+		successor := start(t, Config{Node: 4})
+		dialler := start(t, Config{Node: 2, Peers: map[actors.NodeID]string{1: successor.addr()}})
+		if known {
+			dialler.Learn(4, successor.addr())
+		}
+		dialler.Send(dialler.ref("a"), actors.Ref{Node: 1, Name: "b"}, "m")
+		dialler.logs("cannot reach peer", "node 4 has taken over its address")
+		if logs := dialler.log.String() + successor.log.String(); strings.Contains(logs, "correct the address") {
+			t.Error(logs)
+		}
+	}
+}
+
+func TestOnlyLastingAbsenceIsLogged(t *testing.T) {
+	closed := listen(t, "127.0.0.1:0")
+	closed.Close()
+	a := start(t, Config{Node: 1, Peers: map[actors.NodeID]string{2: closed.Addr().String()}})
+	began := time.Now()
+	a.Send(a.ref("a"), actors.Ref{Node: 2, Name: "b"}, "m")
+	a.logs("cannot reach peer", "connection refused")
+	if waited := time.Since(began); waited < quietBackoffs*quick.BackoffMax {
+		t.Errorf("warned after %v", waited)
 	}
 }
 

@@ -1,8 +1,11 @@
 package tcp
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -106,11 +109,14 @@ func (l *lane) retrySoon() {
 func (l *lane) run() {
 	t := l.transport
 	pause := time.Duration(0)
+	var failingSince time.Time
 	for l.queue.ready(l.dialling.Done()) {
 		began := time.Now()
-		// A node that has just joined briefly still answers Waiting, so warn only if that persists.
-		if err := l.connect(); err != nil && (!isWaiting(err) || pause == t.limits.BackoffMax) {
-			l.warn(err)
+		if err := l.connect(); err == nil {
+			failingSince = time.Time{}
+		} else {
+			failingSince = cmp.Or(failingSince, began)
+			l.warn(err, time.Since(failingSince))
 		}
 		// A connection that lasted for a short time counts as a failed dial.
 		if time.Since(began) > t.limits.BackoffMax {
@@ -241,17 +247,46 @@ func isWaiting(err error) bool {
 	return waiting
 }
 
+// successorIn returns the node that has answered in place of the dialed node, if it may be its replacement, and otherwise
+// zero. A replacement has a higher ID.
+func successorIn(err error) actors.NodeID {
+	if r, ok := errors.AsType[*Refusal](err); ok && r.Verdict == WrongNode && r.Acceptor.Node > r.Dialled {
+		return r.Acceptor.Node
+	}
+	return 0
+}
+
+// addressOf returns the address at which a server is dialed, or "".
+func (t *Transport) addressOf(id actors.NodeID) string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if p := t.peers[id]; p != nil {
+		return p.lanes[small].address()
+	}
+	return ""
+}
+
 func (l *lane) warningKey() string { return "dial " + l.node.String() + l.class.String() }
 
-func (l *lane) warn(err error) {
+// quietBackoffs is for how many times Limits.BackoffMax a peer may be absent from its address without a warning.
+const quietBackoffs = 5
+
+// warn logs a failed dial. A node is briefly absent from its address when it joins, restarts or leaves, so an absence is
+// logged only if it lasts.
+func (l *lane) warn(err error, failingFor time.Duration) {
 	t := l.transport
 	if l.dialling.Err() != nil {
 		return // closing
 	}
-	key := l.warningKey()
-	text := "cannot reach peer; retrying"
-	var refused *Refusal
-	if errors.As(err, &refused) {
+	key, text := l.warningKey(), "cannot reach peer; retrying"
+	isAbsent := isWaiting(err) || errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, io.EOF)
+	if successor := successorIn(err); successor != 0 && cmp.Or(t.addressOf(successor), l.address()) == l.address() {
+		isAbsent, err = true, fmt.Errorf("node %v has taken over its address", successor)
+	}
+	if isAbsent && failingFor < quietBackoffs*t.limits.BackoffMax {
+		return
+	}
+	if !isAbsent && errors.As(err, new(*Refusal)) {
 		key += kind(err)
 		text = "handshake with peer was rejected; retrying"
 	}

@@ -113,7 +113,9 @@ func (d *discovery) hint(m ring.Member) {
 // dial sets the address at which a member is dialled. The caller holds the mutex.
 func (d *discovery) dial(id ring.NodeID, address string) {
 	d.dialled[id] = address
-	d.transport.Learn(actors.NodeID(id), address)
+	if address != d.config.self.Address { // otherwise this node has taken over the member's address
+		d.transport.Learn(actors.NodeID(id), address)
+	}
 }
 
 // warnOnce logs a warning unless the same text was logged before. The caller holds the mutex.

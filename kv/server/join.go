@@ -120,8 +120,8 @@ func (c *nodeConfig) join(ctx context.Context) error {
 	defer cluster.Close()
 	m := cluster.Map().Map
 	if !m.Bootstrapped() {
-		return notYet{errors.New("the directory group has not started: all initial members must be up and upgraded; see 'understudy " +
-			"upgrade --help'")}
+		return notYet{errors.New("the cluster is still starting, and accepts new nodes once its directory group runs; " +
+			"if this lasts, see 'understudy status'")}
 	}
 	if err := c.adopt(m); err != nil {
 		return err
@@ -205,16 +205,26 @@ func (r probeResults) String() string {
 	return cmp.Or(strings.Join(parts, "; "), "--join is not set")
 }
 
-// A waitLog logs why a process is waiting, whenever the reason changes and again each minute.
+// usualWait is how long a process may wait to start, as for init or for its predecessor to count as down, before it warns.
+const usualWait = 30 * time.Second
+
+// A waitLog logs why a process is waiting, whenever the reason changes and again after each usualWait.
 type waitLog struct {
 	log    *slog.Logger
 	reason string // the text up to the first colon, because the details differ between attempts
+	began  time.Time
 	at     time.Time
 }
 
 func (w *waitLog) note(err error) {
-	if reason, _, _ := strings.Cut(err.Error(), ":"); reason != w.reason || time.Since(w.at) > time.Minute {
-		w.reason, w.at = reason, time.Now()
+	reason, _, _ := strings.Cut(err.Error(), ":")
+	if reason == w.reason && time.Since(w.at) < usualWait {
+		return
+	}
+	w.reason, w.at = reason, time.Now()
+	if w.began = cmp.Or(w.began, w.at); w.at.Sub(w.began) < usualWait {
+		w.log.Info("waiting to start", "reason", err.Error())
+	} else {
 		w.log.Warn("cannot start yet; retrying", "reason", err.Error())
 	}
 }

@@ -24,8 +24,9 @@ type ReAdded struct {
 // removeReplica shuts down a replica that was removed from its group. Its log is deleted once its tombstone is durable.
 // If the node crashes before that, the replica learns of its removal again.
 func (p *Peer) removeReplica(ctx actors.Context, t raft.Tombstone) {
-	ctx.Log().Info("replica was removed from its group and is shutting down", p.config.Label,
-		"members", t.Configuration)
+	if p.status.Last > 0 { // an empty replica has only learned that it is not a member
+		ctx.Log().Info("replica has moved off this node; deleting the local copy", p.config.Label, "members", t.Configuration)
+	}
 	ctx.Mark(markRemoved)
 	p.shutDown(ctx, "it was removed from its group")
 	p.tombstone = &t

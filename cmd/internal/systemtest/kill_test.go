@@ -75,7 +75,13 @@ func startPacedWriters(t *testing.T, p *localCluster, n int, pause time.Duration
 		}
 		addresses = append(addresses, member.Address)
 	}
-	c, err := client.New(t.Context(), client.Config{Addresses: addresses, Timeout: 30 * time.Second})
+	return startWritersWith(t, client.Config{Addresses: addresses}, n, pause)
+}
+
+func startWritersWith(t *testing.T, config client.Config, n int, pause time.Duration) *writers {
+	t.Helper()
+	config.Timeout = 30 * time.Second
+	c, err := client.New(t.Context(), config)
 	if err != nil {
 		t.Fatal(err)
 	}
