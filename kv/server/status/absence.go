@@ -21,7 +21,7 @@ func (v View) absenceFindings(s Cluster) (list []finding) {
 		case n.State == "recovering":
 			list = append(list, n.about("recovering", finding{
 				cause: " is starting", outlook: "it takes part once it has loaded its data", impairs: true,
-				action: "wait, and stop no other node until 'understudy status --check' passes",
+				action: awaitCheck,
 			}))
 		case n.State == "leaving":
 			list = append(list, n.about("leaving", finding{
@@ -38,7 +38,7 @@ func (v View) absenceFindings(s Cluster) (list []finding) {
 
 // downFinding has all nodes that are down, because they are healed together.
 func (v View) downFinding(down []Node) finding {
-	f := finding{impairs: true, effect: byCount(len(down), "its", "their") + " clients must connect to another node, which serves all keys"}
+	f := finding{impairs: true, effect: byCount(len(down), "its", "their") + " clients must reconnect. Any other node serves all keys"}
 	var deadIn Seconds
 	for _, n := range down {
 		f.nodes = append(f.nodes, n.ID)
@@ -74,7 +74,7 @@ func (v View) describeHealing(down []ring.NodeID, deadIn Seconds) (outlook, acti
 	case slices.ContainsFunc(groups, v.LacksMajority):
 		return "it does not end by itself, because healing needs a majority", start + "see 'understudy recover --help'"
 	case slices.ContainsFunc(groups, v.Unavailable):
-		return "healing cannot begin until enough replicas work", "start " + them + ", or repair the other replicas"
+		return "healing cannot begin until enough replicas work", "start " + them + ". The outage ends as soon as a majority of the replicas works"
 	case !v.Bootstrapped():
 		return "it does not end by itself, because this cluster has no directory group", "start " + them
 	case len(groups) == 0:
@@ -92,7 +92,7 @@ func (v View) describeHealing(down []ring.NodeID, deadIn Seconds) (outlook, acti
 	}
 	outlook = their + " replicas are being rebuilt on other nodes"
 	if deadIn > 0 {
-		outlook = fmt.Sprintf("in %v, %s replicas are rebuilt on other nodes", deadIn, their)
+		outlook = fmt.Sprintf("in %v, other nodes begin to rebuild %s replicas", deadIn, their)
 	}
 	return outlook, start + "run 'understudy node remove " + argument + "'"
 }

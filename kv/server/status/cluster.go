@@ -161,6 +161,8 @@ type Node struct {
 	Avoided bool `json:"avoided,omitempty"`
 	// ForceHeal reports that an operator lets the rebuilding of its replicas fill other nodes.
 	ForceHeal bool `json:"forceHeal,omitempty"`
+
+	isRestoring bool // a replica is loading its snapshot
 }
 
 // A Partition describes a partition and those of its replicas that answered. While the count changes, the slots are
@@ -299,6 +301,7 @@ func (v View) Node(m ring.Member) Node {
 		if r.Raft.Damaged || (r.Stopped != "" && r.Stopped != message.Restoring) {
 			n.BrokenReplicas++
 		}
+		n.isRestoring = n.isRestoring || r.Stopped == message.Restoring
 	}
 	for _, h := range answer.Hearings {
 		if h.Forgotten {

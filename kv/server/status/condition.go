@@ -58,11 +58,11 @@ func (n Node) condition() (Condition, string) {
 		{n.Full, "memory full"},
 		{n.SlowDisk && !n.Stuck, "slow disk"},
 		{n.BrokenReplicas > 0, "stopped or damaged replicas"},
-		{n.Lagging && !n.LeftBehind && !n.Stuck && !n.OutOfService && n.BrokenReplicas == 0, "lagging"},
+		{n.Lagging && !n.LeftBehind && !n.Stuck && !n.OutOfService && n.BrokenReplicas == 0 && !n.isRestoring, "lagging"},
 	}
 	arrival := marks{
 		{n.State == "waiting", "waiting for other nodes"},
-		{n.State == "recovering", "loading its data"},
+		{n.State == "recovering" || n.isRestoring, "loading its data"},
 		{n.isReturning() && n.State == "up", "has just returned"},
 		{n.Membership == ring.Joining.String(), n.Membership},
 	}

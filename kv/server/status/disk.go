@@ -57,7 +57,7 @@ func (n Node) diskFinding() (f finding, found bool) {
 func (n Node) leftBehindFinding(sizes string) finding {
 	if n.Disk.state < wire.DiskFull {
 		const outlook = "it takes its roles back once it has caught up and the space has lasted"
-		return finding{cause: ": its disk has space again (" + sizes + "), and " + outlook, outlook: outlook, action: "wait", impairs: true, kind: "returning"}
+		return finding{cause: ": its disk has space again (" + sizes + "), and " + outlook, outlook: outlook, action: awaitCheck, impairs: true, kind: "returning"}
 	}
 	rebuilt := "Its grace period is over, so its replicas are rebuilt"
 	if n.RebuiltIn > 0 {
@@ -66,7 +66,7 @@ func (n Node) leftBehindFinding(sizes string) finding {
 	return finding{
 		cause: ": its disk stays full (" + sizes + ")", consequence: "it is left behind, and writes continue only where a majority has space",
 		remedy: "free space on the volume, or replace the node. " + rebuilt + " on other nodes, if there are any",
-		effect: "no command fails, because its partitions have left it behind", impairs: true, kind: leftBehind,
+		effect: "no command fails, because the other replicas continue without it", impairs: true, kind: leftBehind,
 		action: "free space on its volume, or enlarge the volume. The node then catches up",
 	}
 }

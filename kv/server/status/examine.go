@@ -132,7 +132,7 @@ func (v View) lagFinding(id ring.NodeID) []finding {
 	return []finding{{
 		cause: fmt.Sprintf("node %d is lagging in %s, %s", id, GroupNames(groups), distance), remedy: "stop no other node until it has caught up",
 		outlook: "it catches up by itself, unless its disk, CPU or link is too slow",
-		action:  "stop no other node until 'understudy status --check' passes",
+		action:  awaitCheck,
 		nodes:   []ring.NodeID{id}, impairs: true, explainedBy: []ring.NodeID{id}, kind: "lagging",
 	}}
 }
@@ -186,7 +186,7 @@ func (v View) reachFinding() (f finding, found bool) {
 	return finding{
 		cause:  fmt.Sprintf("%s unreachable from here (%s)", subject, strings.Join(addresses, ", ")),
 		remedy: "check from a host that can reach all nodes, or correct --advertise",
-		effect: "applications on this machine may not reach these addresses either", nodes: ids,
+		effect: "applications on this machine may not reach these addresses either", nodes: ids, explainedBy: ids,
 	}, true
 }
 

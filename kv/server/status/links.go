@@ -215,8 +215,10 @@ func linkFindings(links []Link) (list []finding) {
 		}
 		list = append(list, finding{
 			cause: describeFault(first, senders, receivers), remedy: "repair the network before you stop any node",
-			outlook: "the nodes reconnect by themselves once the network works", nodes: suspects, impairs: true,
-			action: "repair the network before you stop any node. 'understudy status --links' shows each link",
+			effect:  "clients of " + someNodes(suspects) + " may have to use another node",
+			outlook: "the nodes reconnect by themselves once the network works", nodes: suspects, impairs: true, explainedBy: suspects,
+			action: "check the firewall and network of " + someNodes(suspects) + ", and stop no node meanwhile. " +
+				"'understudy status --links' shows each link",
 		})
 		faulty = slices.DeleteFunc(faulty, func(l Link) bool {
 			return l.State == first.State && ((from[l.From] && to[l.To]) || (!l.Directed() && from[l.To] && to[l.From]))

@@ -126,10 +126,10 @@ func (v View) outOfService() []ring.NodeID {
 	return slices.DeleteFunc(MemberIDs(v.Map), func(id ring.NodeID) bool { return !v.Answers[id].Process.OutOfService })
 }
 
-// isCutOff reports whether a node answers here, while the cluster counts it as down because of its links.
+// isCutOff reports whether a node runs, while the cluster counts it as down because of its links.
 func (v View) isCutOff(id ring.NodeID) bool {
 	m, _ := v.Member(id)
-	return m.Down && v.Answers[id].Process.OutOfService
+	return m.Down && (v.Answers[id].Process.OutOfService || v.isUnreachable(id))
 }
 
 func sentence(clause string) string {

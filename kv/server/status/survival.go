@@ -136,10 +136,11 @@ func (l *Loss) stop(p int) {
 type cutSet map[[2]ring.NodeID]bool
 
 func (v View) cuts() cutSet {
-	cuts := cutSet{}
+	cuts, unreachable := cutSet{}, v.unreachable()
 	for _, m := range v.Members {
 		for _, h := range v.Answers[m.ID].Hearings {
-			if other := ring.NodeID(h.Node); h.Broken() && v.Answers[other].Recovered {
+			other := ring.NodeID(h.Node)
+			if h.Broken() && (v.Answers[other].Recovered || slices.Contains(unreachable, other)) {
 				cuts[[2]ring.NodeID{m.ID, other}], cuts[[2]ring.NodeID{other, m.ID}] = true, true
 			}
 		}

@@ -12,9 +12,9 @@ func (s Survival) summarize(doubtsZones bool) string {
 	}
 	switch nodes := fatal(s.Nodes); {
 	case len(nodes) == len(s.Nodes):
-		return "It cannot afford to lose a node now."
+		return "Losing any node now would cause an outage."
 	case len(nodes) > 0:
-		return "It cannot afford to lose " + nameLostNodes(nodes, len(s.Nodes)) + " now."
+		return "Losing " + nameLostNodes(nodes, len(s.Nodes)) + " now would cause an outage."
 	}
 	text := "It would survive losing any one node"
 	if s.ToleratedNodes > 1 {
@@ -22,7 +22,7 @@ func (s Survival) summarize(doubtsZones bool) string {
 	}
 	switch zones := fatal(s.Zones); {
 	case doubtsZones:
-		return text + ", but its zones are in doubt."
+		return text + ", but perhaps not a zone."
 	case len(zones) == 1:
 		return text + ", but not " + zoneName(zones[0].Zone) + "."
 	case len(zones) > 1:

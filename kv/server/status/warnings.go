@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	replaceNode     = "stop the node, and start it with --join on an empty data directory, which replaces it"
+	replaceNode     = "replace the node, but only once no other problem remains: stop it, empty its data directory, and start it with --join"
+	awaitCheck      = "wait, and stop no other node until 'understudy status --check' passes"
 	electionOutlook = "an election normally ends within seconds"
 	electionAction  = "run 'understudy status' again, and if it lasts, see 'understudy status --replicas --links'"
 )
@@ -105,6 +106,7 @@ func (n Node) findings() (list []finding) {
 			cause: " has reached --max-memory", consequence: "its partitions reject writes that need more memory",
 			remedy: n.Memory.deletionAdvice() + ", add nodes, or raise the limit",
 			effect: "writes that need more memory get OOM in its partitions. Reads and deletions work",
+			action: n.Memory.deletionAdvice() + ", add nodes, or restart the nodes in turn with a higher --max-memory",
 		})
 	}
 	const forgetful = ": its record of other nodes' disks is damaged"
@@ -170,7 +172,8 @@ func (s Cluster) replicaFindings() (list []finding) {
 		case fault.quarantined:
 			f.action = fmt.Sprintf("check with 'understudy compare' which replicas are right, and run 'understudy node rebuild %d'", fault.node)
 		case fault.stopped == message.Restoring:
-			f.outlook, f.action, f.explainedBy = "it starts by itself when its data is loaded", "wait", f.nodes
+			f.cause, f.explainedBy = "starting, because "+message.Restoring, f.nodes
+			f.outlook, f.action = "it takes part once it has loaded its data", awaitCheck
 		case fault.stopped != "":
 			f.outlook = "after the grace period, another node takes the replica over if there is one"
 			f.action = "keep the node's log, and see docs/troubleshooting.md before you restart it"

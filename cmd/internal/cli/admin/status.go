@@ -32,7 +32,7 @@ and what the cluster would survive. With --all, or into a pipe, it is every warn
 and table.
 
 A node is up, starting, leaving, impaired, unreachable, down or dead. MEMORY is the share of
-its memory limit that keys and values use. DISK is the used share of its whole volume.
+its memory limit that keys and values use. DISK-USED is the used share of its whole volume.
 CALLS/S is the recent rate of reads and writes at a partition's leader, or at all leaders
 of a node. A script counts once, and a command such as MGET counts once for each key.
 The partition "directory" is the Raft group that holds the cluster map.

@@ -112,7 +112,8 @@ func (o overview) nodes(rows int) []string {
 		}
 		slices.SortFunc(shown, func(a, b status.Node) int { return cmp.Compare(a.ID, b.ID) })
 	}
-	withAddress, plain := []string{"NODE\tADDRESS\tZONE\tMEMORY\tDISK\tCALLS/S\tSTATE"}, []string{"NODE\tZONE\tMEMORY\tDISK\tCALLS/S\tSTATE"}
+	const headings = "ZONE\tMEMORY\tDISK-USED\tCALLS/S\tSTATE"
+	withAddress, plain := []string{"NODE\tADDRESS\t" + headings}, []string{"NODE\t" + headings}
 	for _, n := range shown {
 		cells := strings.Join([]string{textCell(n.Zone), memoryShareCell(n.Memory), diskShareCell(n.Disk), callsCell(n), n.Describe()}, "\t")
 		withAddress = append(withAddress, fmt.Sprintf("%d\t%s\t%s", n.ID, textCell(n.Address), cells))

@@ -79,10 +79,10 @@ func TestOverview(t *testing.T) {
 	}{
 		{"healthy", "aabbcc", func(*faultyCluster) {}, 0, 15, []string{"is healthy.", "ZONE", "50%", "any one node or zone"}},
 		{"a hundred nodes", hundred, func(*faultyCluster) {}, 0, 40, []string{"The other 85 nodes are up"}},
-		{"forgotten zone", "aabbc-", func(*faultyCluster) {}, 0, 15, []string{"is healthy.", "zones are in doubt", "node 6 has no zone"}},
+		{"forgotten zone", "aabbc-", func(*faultyCluster) {}, 0, 15, []string{"is healthy.", "perhaps not a zone", "node 6 has no zone"}},
 		{"misspelled zone", "aAbbcc", func(*faultyCluster) {}, 0, 15, []string{`zone "A" (node 2) and zone "a" (node 1)`}},
 		{"down", "aabbcc", func(c *faultyCluster) { c.stop(10*time.Second, 6) }, 1, 24, []string{
-			"is serving", "Node 6 is down", "Only 2 of 3 copies", "In 50s, its replicas are rebuilt", "node remove 6", "down (no answer, dead in 50s)",
+			"is serving", "Node 6 is down", "Only 2 of 3 copies", "In 50s, other nodes begin", "node remove 6", "down (no answer, dead in 50s)",
 			"without node 6",
 		}},
 		{"dead beside a waiting move", "aabbcc", func(c *faultyCluster) {
@@ -114,7 +114,11 @@ func TestOverview(t *testing.T) {
 			c.cut = 4
 			c.m.Members[3].Down = true
 			c.on(func(s *wire.NodeStatus) { s.Process.OutOfService = true }, 4)
-		}, 1, 28, []string{"Node 4 and nodes 1-3,5-6 cannot hear each other", "Only 2 of 3", "Repair the network", "down (out of service"}},
+		}, 1, 28, []string{"Node 4 and nodes 1-3,5-6 cannot hear each other", "Only 2 of 3", "firewall and network of node 4", "down (out of service"}},
+		{"firewall", "aabbcc", func(c *faultyCluster) {
+			c.silent = []ring.NodeID{4}
+			c.on(func(s *wire.NodeStatus) { s.Hearings = []wire.Hearing{{Node: 4, Deaf: s.ID != 5, ConnectError: "timeout"}} })
+		}, 1, 28, []string{"Node 4 cannot hear nodes 1-3,6", "unreachable (from here)", "would cause an outage"}},
 		{"returned", "aabbcc", func(c *faultyCluster) { c.m.Members[0].Down, c.m.Members[0].Downtime = true, time.Minute }, 0, 28, []string{
 			"starting (has just returned)",
 		}},
