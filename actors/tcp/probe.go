@@ -8,6 +8,7 @@ import (
 	"iter"
 	"math/rand/v2"
 	"net"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
@@ -59,6 +60,7 @@ func (c Credentials) ProbeAll(ctx context.Context, addresses []string) iter.Seq[
 		answers := make(chan Answer)
 		var probes sync.WaitGroup
 		for _, addr := range addresses {
+			addr := HidePasswords(addr) // a URL cannot be dialed, and the errors quote it
 			probes.Go(func() {
 				records, err := resolve(ctx, addr)
 				if err != nil {
@@ -83,6 +85,17 @@ func (c Credentials) ProbeAll(ctx context.Context, addresses []string) iter.Seq[
 			}
 		}
 	}
+}
+
+var (
+	userInfo       = regexp.MustCompile(`(:/+)[^\s/:@\[]*(:\S*)?@|^[^\s/:@]*:[^\s/]*@`) // [ begins a placeholder
+	passwordOption = regexp.MustCompile(`(?i)([?&]password=)[^\s&"]*`)
+)
+
+// HidePasswords replaces the credentials of the URLs in a text, and of a text that begins with user:password@. It leaves
+// valid addresses unchanged.
+func HidePasswords(text string) string {
+	return passwordOption.ReplaceAllString(userInfo.ReplaceAllString(text, "${1}xxxxx@"), "${1}xxxxx")
 }
 
 // resolve returns one address for each record of the host of addr, or addr itself if there is only one.

@@ -90,3 +90,16 @@ func TestProbeVerifiesName(t *testing.T) {
 		}
 	}
 }
+
+func TestProbeErrorsHidePasswords(t *testing.T) {
+	for answer := range (Credentials{}).ProbeAll(t.Context(), []string{"redis://app:hunter2@db:6379", "app:hunter2@db:6379"}) {
+		if answer.Err == nil || strings.Contains(answer.Address+answer.Err.Error(), "hunter2") {
+			t.Errorf("%s: %v", answer.Address, answer.Err)
+		}
+	}
+	for _, text := range []string{"db@10.0.0.1:7100", "[fd00::1]:7100", "use redis://[user:password@]host", `key "user:ann@example.com"`, "https://example.com/@ann"} {
+		if got := HidePasswords(text); got != text {
+			t.Errorf("%q became %q", text, got)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -23,7 +24,14 @@ func Run(ctx context.Context, root *cobra.Command, args []string, out, errs io.W
 	root.SetArgs(args)
 	root.SetOut(out)
 	root.SetErr(errs)
-	err := root.ExecuteContext(ctx)
+	root.InitDefaultCompletionCmd() // its scripts go to the output that is set now
+	if completion, _, _ := root.Find([]string{"completion"}); completion != root {
+		Group(completion)
+	}
+	err := checkBooleans(root, args)
+	if err == nil {
+		err = root.ExecuteContext(ctx)
+	}
 	if err == nil {
 		return ExitOK
 	}
@@ -32,12 +40,50 @@ func Run(ctx context.Context, root *cobra.Command, args []string, out, errs io.W
 	return exit.Code
 }
 
+// Warn prints a warning about the command line or the environment.
+func Warn(cmd *cobra.Command, format string, args ...any) {
+	fmt.Fprintf(cmd.ErrOrStderr(), "understudy: warning: %s\n", fmt.Sprintf(format, args...))
+}
+
+const anyWordAnnotation = "any word"
+
+// TakesAnyWord declares that words such as true and off are ordinary arguments of a command, even after a boolean flag.
+// The command must check the number of its arguments.
+func TakesAnyWord(cmd *cobra.Command) *cobra.Command {
+	cmd.Annotations = map[string]string{anyWordAnnotation: "true"}
+	return cmd
+}
+
+var booleanWords = map[string]bool{"true": true, "yes": true, "on": true, "false": false, "no": false, "off": false}
+
+// checkBooleans refuses a line such as "--nested false", in which the parser would turn the flag on and take the word as an argument.
+func checkBooleans(root *cobra.Command, args []string) error {
+	cmd, args, err := root.Find(args)
+	if err != nil || cmd.Annotations[anyWordAnnotation] != "" {
+		return nil
+	}
+	for i := 0; i+1 < len(args) && args[i] != "--"; i++ {
+		name, isFlag := strings.CutPrefix(args[i], "--")
+		f := cmd.Flags().Lookup(name)
+		value, isBoolean := booleanWords[strings.ToLower(args[i+1])]
+		if isFlag && isBoolean && f != nil && f.Value.Type() == "bool" {
+			return Usage(fmt.Errorf("--%[1]s %[2]s: write --%[1]s=%[3]t; if %[2]q is an argument, put it before the flag", name, args[i+1], value))
+		}
+	}
+	return nil
+}
+
 // Root makes root the top-level command of the subcommands. It adds the behavior that they all share: flags from
 // environment variables, usage errors with suggestions, and help that fits the terminal.
 func Root(root *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	root.SilenceErrors, root.SilenceUsage = true, true
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
-		return cmp.Or(FromEnvironment(cmd.Flags()), checkVariables(cmd))
+		err := cmp.Or(FromEnvironment(cmd.Flags()), checkVariables(cmd))
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			warnOfIgnoredVariable(cmd, f)
+			warnOfMissingUnit(cmd, f)
+		})
+		return err
 	}
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		if name == "data" { // the earlier name in dev and bench
@@ -46,6 +92,10 @@ func Root(root *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 		return pflag.NormalizedName(name)
 	})
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
+		word := cmd.Flags().Arg(0)
+		if cmd.HasSubCommands() && word != "" && unicode.IsLetter(rune(word[0])) { // the flag may belong to the intended subcommand
+			return unknownCommand(cmd, word)
+		}
 		return UsageWithHelp(cmd, flagError(cmd, err))
 	})
 	fitHelp(root)
@@ -89,7 +139,7 @@ func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	cmd.Args = cobra.ArbitraryArgs
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
-			return UsageWithHelp(cmd, fmt.Errorf("unknown command %q%s", args[0], suggestCommand(cmd, args[0], subcommands)))
+			return unknownCommand(cmd, args[0])
 		}
 		return cmd.Help()
 	}
@@ -97,12 +147,13 @@ func Group(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {
 	return cmd
 }
 
-func suggestCommand(parent *cobra.Command, word string, subcommands []*cobra.Command) string {
+func unknownCommand(parent *cobra.Command, word string) error {
+	hint := plan.Suggest(word, commandNames(parent.Commands()))
 	isRedis := func(c *redis.Command) bool { return strings.EqualFold(c.Name, word) }
 	if !parent.HasParent() && slices.ContainsFunc(redis.Table(), isRedis) {
-		return "; send Redis commands with a Redis client, such as redis-cli -p 7000"
+		hint = "; send Redis commands with a Redis client, such as redis-cli -p 7000"
 	}
-	return plan.Suggest(word, commandNames(subcommands))
+	return UsageWithHelp(parent, fmt.Errorf("unknown command %q%s", word, hint))
 }
 
 func commandNames(subcommands []*cobra.Command) (names []string) {
@@ -120,6 +171,9 @@ func NameOf(cmd *cobra.Command) string {
 // Exactly returns a check that reports a usage error unless there are n arguments.
 func Exactly(n int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > n && cmd.HasSubCommands() {
+			return unknownCommand(cmd, args[0])
+		}
 		if len(args) != n {
 			return Usage(fmt.Errorf("wrong number of arguments for %s: expected %d, got %d\nUsage: %s", NameOf(cmd), n, len(args), cmd.UseLine()))
 		}

@@ -96,9 +96,11 @@ func ParseTimeout(text string) (time.Duration, bool) {
 type durationValue struct {
 	pflag.Value
 	parse func(string) (time.Duration, bool)
+	text  string // as it was typed
 }
 
-func (v durationValue) Set(text string) error {
+func (v *durationValue) Set(text string) error {
+	v.text = strings.TrimSpace(text)
 	d, ok := v.parse(text)
 	if !ok {
 		return errors.New("give " + valuesOf["duration"])
@@ -107,7 +109,7 @@ func (v durationValue) Set(text string) error {
 }
 
 // String returns zero in the form that the help does not show as a default.
-func (v durationValue) String() string {
+func (v *durationValue) String() string {
 	if v.Value.String() == "0s" {
 		return "0"
 	}
@@ -116,14 +118,25 @@ func (v durationValue) String() string {
 
 // SetDurationParser makes a duration flag use another parser than [ParseDuration].
 func SetDurationParser(f *pflag.Flag, parse func(string) (time.Duration, bool)) {
-	f.Value = durationValue{f.Value, parse}
+	f.Value = &durationValue{Value: f.Value, parse: parse}
 	f.DefValue = f.Value.String()
+}
+
+// warnOfMissingUnit reports a number that was read as seconds, although the flag's default of hours suggests another unit.
+func warnOfMissingUnit(cmd *cobra.Command, f *pflag.Flag) {
+	v, isDuration := f.Value.(*durationValue)
+	if usual, _ := time.ParseDuration(f.DefValue); !isDuration || usual < time.Hour {
+		return
+	}
+	if seconds, _ := strconv.Atoi(v.text); seconds > 0 {
+		Warn(cmd, "--%[1]s %[2]d has no unit, so it means %[2]d seconds; add a unit, such as %[2]ds or %[2]dh", f.Name, seconds)
+	}
 }
 
 // parseDurations makes the other duration flags of a command and its subcommands use [ParseDuration].
 func parseDurations(cmd *cobra.Command) {
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if _, hasParser := f.Value.(durationValue); f.Value.Type() == "duration" && !hasParser {
+		if _, hasParser := f.Value.(*durationValue); f.Value.Type() == "duration" && !hasParser {
 			SetDurationParser(f, ParseDuration)
 		}
 	})

@@ -22,7 +22,12 @@ func VariablesOf(f *pflag.Flag) []string {
 	if names, ok := f.Annotations[variablesAnnotation]; ok {
 		return names
 	}
-	return []string{VariablePrefix + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))}
+	return []string{UsualVariable(f)}
+}
+
+// UsualVariable returns the variable that is named after a flag.
+func UsualVariable(f *pflag.Flag) string {
+	return VariablePrefix + strings.ToUpper(strings.ReplaceAll(f.Name, "-", "_"))
 }
 
 const variablesAnnotation = "variables"
@@ -64,7 +69,7 @@ func FromEnvironment(flags *pflag.FlagSet) error {
 // a variable concerns security, since it would run without the intended protection. Other subcommands only
 // warn of those variables, and ignore the rest. Values are never printed.
 func checkVariables(cmd *cobra.Command) error {
-	known := knownVariables(cmd.Root(), nil)
+	known := allVariables(cmd.Root(), func(f *pflag.Flag) []string { return append([]string{UsualVariable(f)}, VariablesOf(f)...) })
 	isServer := cmd.Flags().Lookup("log-level") != nil
 	var failures []error
 	for _, entry := range slices.Sorted(slices.Values(os.Environ())) {
@@ -80,22 +85,28 @@ func checkVariables(cmd *cobra.Command) error {
 		case security && isServer && !protected:
 			failures = append(failures, problem)
 		case security || isServer:
-			fmt.Fprintf(cmd.ErrOrStderr(), "understudy: warning: %v\n", problem)
+			Warn(cmd, "%v", problem)
 		}
 	}
 	return Usage(errors.Join(failures...))
 }
 
-// knownVariables appends the variables of a command and all its subcommands, which often share an environment.
-func knownVariables(cmd *cobra.Command, known []string) []string {
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		known = append(known, VariablesOf(&pflag.Flag{Name: f.Name})...)
-		known = append(known, VariablesOf(f)...)
-	})
-	for _, sub := range cmd.Commands() {
-		known = knownVariables(sub, known)
+// warnOfIgnoredVariable reports a variable that is named after a flag but does not set it, unless another subcommand reads it.
+func warnOfIgnoredVariable(cmd *cobra.Command, f *pflag.Flag) {
+	name := UsualVariable(f)
+	if f.Changed || os.Getenv(name) == "" || slices.Contains(allVariables(cmd.Root(), VariablesOf), name) {
+		return
 	}
-	return known
+	Warn(cmd, "%s is ignored; use %s", name, strings.Join(append([]string{"--" + f.Name}, VariablesOf(f)...), " or "))
+}
+
+// allVariables returns the variables of a command and all its subcommands, which often share an environment.
+func allVariables(cmd *cobra.Command, of func(*pflag.Flag) []string) (all []string) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { all = append(all, of(f)...) })
+	for _, sub := range cmd.Commands() {
+		all = append(all, allVariables(sub, of)...)
+	}
+	return all
 }
 
 func suggestVariable(setting string, known []string) string {

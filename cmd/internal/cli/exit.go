@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
+
+	"github.com/understudy-kv/understudy/actors/tcp"
 )
 
 // The exit codes that all subcommands share.
@@ -44,10 +46,10 @@ func AsExit(err error) *ExitError {
 	return exit
 }
 
-// Print prints the cause, if there is one.
+// Print prints the cause, if there is one. It hides the password of any URL that was given in the wrong place.
 func (e *ExitError) Print(errs io.Writer) {
 	if e.Cause != nil {
-		fmt.Fprintf(errs, "understudy: %v\n", e.Cause)
+		fmt.Fprintf(errs, "understudy: %s\n", tcp.HidePasswords(e.Cause.Error()))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/kv/server/setup"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -30,7 +31,7 @@ func (l *list) Set(text string) error {
 	if !l.given {
 		l.given, *l.items = true, nil
 	}
-	for item := range strings.SplitSeq(text, ",") {
+	for item := range strings.SplitSeq(tcp.HidePasswords(text), ",") { // a comma may be part of a password
 		if item = strings.TrimSpace(item); item != "" {
 			*l.items = append(*l.items, item)
 		}

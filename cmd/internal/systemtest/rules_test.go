@@ -73,7 +73,7 @@ func TestOperatorChangesRules(t *testing.T) {
 func TestRulesWrongUse(t *testing.T) {
 	for want, args := range map[string][]string{
 		"no prefix was given": {"add"}, "is empty": {"add", ""}, "overlap": {"add", "a", "ab"},
-		"patterns are not supported": {"add", "bull:*:id"}, "on or off": {"auto"},
+		"patterns are not supported": {"add", "bull:*:id*"}, "on or off": {"auto"},
 		"at least two": {"add", "--together", "a", "a"}, "specify one": {"forbid"},
 	} {
 		if code, _, errs := understudy(t, append([]string{"rules"}, args...)...); code != cli.ExitUsage || !strings.Contains(errs, want) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/understudy-kv/understudy/actors/tcp"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -29,6 +30,7 @@ const memberForm = "ID=ADDRESS/REDIS, such as 1=10.0.0.1:7100/10.0.0.1:7000"
 
 // ParseMember reads ID=ADDRESS/REDIS.
 func ParseMember(text string) (ring.Member, error) {
+	text = tcp.HidePasswords(text)
 	if err := checkText(text); err != nil {
 		return ring.Member{}, fmt.Errorf("--members: %w", err)
 	}
@@ -117,6 +119,7 @@ func checkReachable(address, port string) error {
 // CheckAddress returns an error if text is not host:port. The error suggests what was probably meant, and uses port in
 // its example.
 func CheckAddress(text, port string) error {
+	text = tcp.HidePasswords(text)
 	if err := checkText(text); err != nil {
 		return err
 	}

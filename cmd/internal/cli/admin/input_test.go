@@ -41,10 +41,19 @@ func TestWaitFindsItsValue(t *testing.T) {
 	}
 }
 
+func TestStarInsideARuleIsLiteral(t *testing.T) {
+	for text, want := range map[string]string{"a*b": "a*b", "*a": "*a", "a*,b": "a*,b", "a:*": "a:", `"a*"`: "a*"} {
+		rules, err := parseRules([]string{text})
+		if _, found := rules.Find(want); err != nil || !found {
+			t.Errorf("%q gave %v and %v, want %q", text, rules, err, want)
+		}
+	}
+}
+
 func TestPrefixesInOtherNotationsGetAWarning(t *testing.T) {
 	for text, want := range map[string]string{
 		"bull:,rq:": "a list", "^rq:": "a regular expression", "queue:.*": `begin with "queue:."`, "~queue:*": "ACL", "rq:\r": "white space",
-		"'rq:'": "quoted", "job:[0-9]": "a pattern", `a\x00`: "escapes",
+		"'rq:'": "quoted", "job:[0-9]": "a pattern", `a\x00`: "escapes", "a*b": `a pattern, but is one literal prefix: it covers only keys that begin with "a*b"`,
 		"bull:mail:": "", "cache:*": "", ":1:views.": "", "app|": "", `"^a,b"`: "",
 	} {
 		var errs strings.Builder

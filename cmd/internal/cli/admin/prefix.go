@@ -32,6 +32,14 @@ func parsePrefix(text string) (string, error) {
 	}
 }
 
+// parseRulePrefix is like parsePrefix, but takes a text literally unless it ends with *. Released scripts rely on that.
+func parseRulePrefix(text string) (string, error) {
+	if strings.HasPrefix(text, `"`) || strings.HasSuffix(text, "*") {
+		return parsePrefix(text)
+	}
+	return text, nil
+}
+
 // lookalikes are the other notations that people use where a prefix is expected.
 var lookalikes = []struct {
 	syntax *regexp.Regexp
@@ -42,7 +50,7 @@ var lookalikes = []struct {
 	{regexp.MustCompile(`^(%[RW]+)?~`), "a key pattern of ACL"},
 	{regexp.MustCompile(`^\^|\.[*+]$|\$$|\(.*\|.*\)`), "a regular expression"},
 	{regexp.MustCompile(`[,;\s]|:\|`), "a list"},
-	{regexp.MustCompile(`\?|\[.+\]|%$`), "a pattern"},
+	{regexp.MustCompile(`\?|\*.|\[.+\]|%$`), "a pattern"},
 	{regexp.MustCompile(`\\`), "text with escapes"},
 	{regexp.MustCompile(`^\d+$`), "a number"},
 }
@@ -50,7 +58,7 @@ var lookalikes = []struct {
 // warnOfLookalikes reports the prefixes that were probably not meant literally. The hint says how to give several prefixes.
 func warnOfLookalikes(errs io.Writer, texts []string, hint string) {
 	for _, text := range texts {
-		prefix, err := parsePrefix(text)
+		prefix, err := parseRulePrefix(text)
 		if err != nil || strings.HasPrefix(text, `"`) {
 			continue
 		}

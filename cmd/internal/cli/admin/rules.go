@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/server/status"
 	"github.com/understudy-kv/understudy/kv/wire"
@@ -38,7 +39,7 @@ subcommand, this command lists the rules.`
   understudy rules remove rq:
   understudy rules forbid myapp:
   understudy rules auto on`
-	cmd.AddCommand(newRulesList(), newRulesAuto(), newRulesAdd(), newRulesRemove(), newRulesForbid(), newRulesAllow())
+	cmd.AddCommand(newRulesList(), cli.TakesAnyWord(newRulesAuto()), newRulesAdd(), newRulesRemove(), newRulesForbid(), newRulesAllow())
 	return cmd
 }
 
@@ -79,7 +80,7 @@ func parseRules(args []string) (ring.Rules, error) {
 	}
 	var list []ring.Rule
 	for _, text := range args {
-		prefix, err := parsePrefix(text)
+		prefix, err := parseRulePrefix(text)
 		if err != nil {
 			return ring.Rules{}, fmt.Errorf("prefix %q: %w", text, err)
 		}

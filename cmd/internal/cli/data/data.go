@@ -19,7 +19,7 @@ import (
 func Commands() []*cobra.Command {
 	commands := []*cobra.Command{newGet(), newPut(), newDel(), newIncr(), newCas()}
 	for _, cmd := range commands {
-		addKeyFile(cmd)
+		addKeyFile(cli.TakesAnyWord(cmd))
 	}
 	return commands
 }

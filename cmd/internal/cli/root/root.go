@@ -58,9 +58,9 @@ func New(deployment ...*cobra.Command) *cobra.Command {
 		Long: `Understudy is a sharded, replicated, linearizable key-value store that speaks the Redis
 protocol. This binary also contains the simulator that tests it.
 
-Flags can also be set through environment variables: --data-dir is UNDERSTUDY_DATA_DIR.
-The command line takes precedence. An empty variable counts as unset, except that an empty
-security setting is an error.
+Most flags can also be set through environment variables: --data-dir is
+UNDERSTUDY_DATA_DIR. The command line takes precedence. An empty variable counts as unset,
+except that an empty security setting is an error.
 
 The exit code is 0 on success, 1 on failure and 2 on a usage error. Simulations have
 additional exit codes; see 'understudy sim --help'.`,

@@ -126,6 +126,7 @@ func (f runFlags) runner(names []string) (campaign.Runner, error) {
 	}
 	for i := range chosen {
 		vary(&chosen[i].Scenario)
+		f.warnOfAdjustments(chosen[i].Name, chosen[i].Scenario)
 	}
 	work := campaign.Work{Scenarios: chosen, First: sim.Seed(f.first), Seeds: f.seeds, Shard: shard, Program: cli.Program}
 	if work.Len() == 0 {

@@ -80,7 +80,11 @@ func (f planFlags) plan(flags *pflag.FlagSet, name string) (p plan.Plan, drawn b
 	if err != nil {
 		return p, false, err
 	}
-	if p, drawn, err = library.Load(name, sim.Seed(f.seed), vary); err != nil || drawn {
+	p, drawn, err = library.Load(name, sim.Seed(f.seed), func(s *plan.Scenario) {
+		vary(s)
+		f.warnOfAdjustments(name, *s)
+	})
+	if err != nil || drawn {
 		return p, drawn, err
 	}
 	for _, flag := range []string{"seed", "nodes", "without"} {
@@ -116,9 +120,11 @@ func (f planFlags) arguments(name string, drawn bool) []string {
 type variation struct {
 	nodes   int
 	without []string
+	cmd     *cobra.Command // receives warnings; nil if the flags were not declared
 }
 
 func (v *variation) declare(cmd *cobra.Command) {
+	v.cmd = cmd
 	cmd.Flags().IntVar(&v.nodes, "nodes", 0, "`number` of nodes in every cluster; 0 uses the scenario's value")
 	declareWithout(cmd, &v.without)
 }
@@ -136,6 +142,32 @@ func (v variation) read() (vary func(*plan.Scenario), err error) {
 		s.NodesOverride = v.nodes
 		s.Without = append(s.Without, without...)
 	}, nil
+}
+
+// warnOfAdjustments reports the values of a scenario file that its plans cannot have.
+func (v variation) warnOfAdjustments(name string, s plan.Scenario) {
+	if v.cmd == nil || !strings.ContainsAny(name, "/.") || s.Join != (plan.Range{}) {
+		return
+	}
+	c, w, n := s.Cluster, s.Workload, s.Network
+	if s.NodesOverride > 0 {
+		c.Nodes = plan.Range{Min: s.NodesOverride, Max: s.NodesOverride}
+	}
+	warn := func(applies bool, format string, args ...any) {
+		if applies {
+			cli.Warn(v.cmd, "%s: %s", name, fmt.Sprintf(format, args...))
+		}
+	}
+	const capped, scaled = "cluster.%s is %v, but is limited to the number of nodes (%v)", "the workload's %s add up to more than 1, so they are scaled down"
+	const slack = 1e-9 // for rounding errors
+	warn(c.Replication.Max > c.Nodes.Max || c.Replication.Min > c.Nodes.Min, capped, "replication", c.Replication, c.Nodes)
+	warn(c.Zones.Max > c.Nodes.Max+s.Elastic.Spare, capped, "zones", c.Zones, c.Nodes)
+	warn(c.Large.Max > c.Nodes.Max+s.Elastic.Spare, capped, "large", c.Large, c.Nodes)
+	warn(w.Types+w.Expiring+w.Blocking+w.Scripts > 1+slack, scaled, "types, expiring, blocking and scripts")
+	warn(w.Spanning+w.Transfers+w.Queues > 1+slack, scaled, "spanning, transfers and queues")
+	warn(w.Rising > 0 && !s.Elastic.Enabled(), "workload.rising has no effect without an elastic cluster")
+	warn(n.Lanes == 1 && n.Reorder+n.Duplicate > 0, "network.reorder and network.duplicate have no effect with lanes: 1")
+	warn(s.Hardware.Cost > 0 && s.Hardware.Cost < sim.DefaultCost, "hardware.cost is %v, but is raised to %v", s.Hardware.Cost, sim.DefaultCost)
 }
 
 // declareWithout adds the flag --without, which omits fault families.
