@@ -125,8 +125,9 @@ func isSetting(variable string) bool {
 	return strings.HasPrefix(variable, "UNDERSTUDY_") || strings.HasPrefix(variable, "GOGC=")
 }
 
-// runSteps runs the commands in one shell, which installs and writes below dir, and returns the output of each.
-func runSteps(t *testing.T, dir string, steps []step) []string {
+// runSteps runs the commands in one shell, which installs and writes below dir, and returns the output of each. The
+// wrapper, if any, is a command that runs the shell.
+func runSteps(t *testing.T, dir string, steps []step, wrapper ...string) []string {
 	t.Helper()
 	script := tourPrelude
 	for _, s := range steps {
@@ -138,7 +139,8 @@ func runSteps(t *testing.T, dir string, steps []step) []string {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
 	defer cancel()
-	shell := exec.CommandContext(ctx, "bash", "-c", script)
+	line := append(slices.Clip(wrapper), "bash", "-c", script)
+	shell := exec.CommandContext(ctx, line[0], line[1:]...)
 	shell.Dir = ".."
 	shell.Env = append(slices.DeleteFunc(os.Environ(), isSetting),
 		"TMPDIR="+dir, "GOPATH="+dir, "GOBIN="+filepath.Join(dir, "bin"), "GOMODCACHE="+strings.TrimSpace(string(modules)))

@@ -276,9 +276,19 @@ func (d *draft) vacate(nodes []ring.NodeID, state ring.State, lost bool) *Refusa
 	case alive == 0:
 		return refuse(Rejected, "cannot move the replicas off %s: no node would remain to hold the data. Add a node first", NodeNames(nodes))
 	default:
-		return refuse(Rejected, "cannot move the replicas off %s: the replication factor is %d, and only %d of the nodes would remain. Add "+
-			"a node first, or keep fewer replicas with 'understudy settings --replication-factor %d'", NodeNames(nodes), d.Replicas, alive, alive)
+		return refuse(Rejected, "cannot move the replicas off %s: the replication factor is %d, and only %d of the nodes would remain. %s, "+
+			"or keep fewer replicas with 'understudy settings --replication-factor %d'", NodeNames(nodes), d.Replicas, alive, d.howToAdd(nodes), alive)
 	}
+}
+
+// howToAdd returns the advice for a cluster that has too few nodes to do without some of them.
+func (d *draft) howToAdd(leaving []ring.NodeID) string {
+	for _, id := range leaving {
+		if m, _ := d.Member(id); m.Down && m.Address != "" {
+			return fmt.Sprintf("To replace node %d, start a node with an empty data directory at its address, %s. Otherwise add a node first", id, m.Address)
+		}
+	}
+	return "Add a node first"
 }
 
 func (d *draft) keep(nodes []ring.NodeID) *Refusal {

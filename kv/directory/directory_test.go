@@ -128,6 +128,7 @@ func TestCommands(t *testing.T) {
 		{"remove the last", cluster(t, 1), on(Remove, 1), Rejected, "no node would remain"},
 		{"remove without a majority", cluster(t, 5, down(4), down(5)), on(Remove, 5), Rejected, "no majority without nodes 4 and 5"},
 		{"lost", cluster(t, 4, down(4)), lost, 0, "3 of 1@a1 2@a2 3@a3 4@a4,removing,dead"},
+		{"lost without a spare", cluster(t, 3, down(3)), Command{Kind: Remove, Nodes: []ring.NodeID{3}, Lost: true}, Rejected, "empty data directory at its address, a3."},
 		{"lost and up", cluster(t, 4), lost, TryAgain, "not down"},
 		{"keep", cluster(t, 4, on(Remove, 4)), on(Keep, 4), 0, "3 of 1@a1 2@a2 3@a3 4@a4"},
 		{"keep what is replaced", cluster(t, 1, join(1, "b", 1)), on(Keep, 1), 0, "1 of 1@a1 2@b,joining,token=1,replaces=0"},

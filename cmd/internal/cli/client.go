@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"syscall"
 	"time"
 
@@ -25,12 +26,16 @@ type ClientFlags struct {
 	Secret    SecretFlags
 	Database  int
 	login     loginFlags
+	// OnlyAddresses turns off the fallback to UNDERSTUDY_JOIN, for a subcommand that asks about one particular node.
+	OnlyAddresses bool
+	addrFlag      *pflag.Flag
 }
 
 // Add declares the flags.
 func (f *ClientFlags) Add(flags *pflag.FlagSet) {
 	f.Addresses = []string{"127.0.0.1:7100"}
 	flags.Var(List(&f.Addresses), "addr", "comma-separated host:port addresses of one or more nodes")
+	f.addrFlag = flags.Lookup("addr")
 	flags.DurationVar(&f.Timeout, "timeout", 5*time.Second, "time limit for the operation, including retries")
 	f.TLS.Add(flags, "of this client")
 	f.Secret.Add(flags)
@@ -74,8 +79,32 @@ func (f *ClientFlags) Config(errs io.Writer) (client.Config, error) {
 	return config, Usage(err)
 }
 
-// ExplainConnect adds advice to the error of a connection attempt.
-func ExplainConnect(err error) error {
+// Connect calls dial with the configuration of the flags. If --addr is not given and the local node does not answer, it
+// calls dial again with the addresses in UNDERSTUDY_JOIN. The local node comes first, because it may belong to another cluster.
+func Connect[C any](ctx context.Context, f *ClientFlags, errs io.Writer, dial func(context.Context, client.Config) (C, error)) (c C, err error) {
+	config, err := f.Config(errs)
+	if err != nil {
+		return c, err
+	}
+	var others []string
+	_ = List(&others).Set(os.Getenv(joinVariable)) // it never fails
+	if len(others) > 0 && f.addrFlag != nil && !f.addrFlag.Changed && !f.OnlyAddresses {
+		local, cancel := context.WithTimeout(ctx, f.Timeout/2)
+		defer cancel()
+		if c, err = dial(local, config); !errors.Is(err, client.ErrUnavailable) || ctx.Err() != nil {
+			return c, explainConnect(err)
+		}
+		fmt.Fprintf(errs, "understudy: no node answers at %s, so using %s\n", f.Addresses[0], joinVariable)
+		config.Addresses = others
+	}
+	c, err = dial(ctx, config)
+	return c, explainConnect(err)
+}
+
+const joinVariable = VariablePrefix + "JOIN"
+
+// explainConnect adds advice to the error of a connection attempt.
+func explainConnect(err error) error {
 	switch {
 	case errors.Is(err, client.ErrSecret):
 		return &ExitError{Code: ExitFailure, Cause: err} // final, even for subcommands that wait
@@ -87,15 +116,11 @@ func ExplainConnect(err error) error {
 
 // With connects to the cluster, calls do, and closes the client. The context that do receives ends after --timeout.
 func (f *ClientFlags) With(ctx context.Context, errs io.Writer, do func(context.Context, *client.Client) error) error {
-	config, err := f.Config(errs)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	c, err := client.New(ctx, config)
+	c, err := Connect(ctx, f, errs, client.New)
 	if err != nil {
-		return ExplainConnect(err)
+		return err
 	}
 	defer c.Close()
 	return do(ctx, c)
@@ -104,18 +129,16 @@ func (f *ClientFlags) With(ctx context.Context, errs io.Writer, do func(context.
 // WithObserver is like [ClientFlags.With], for a subcommand that only asks nodes for their status. It keeps using
 // --addr for the first node instead of the advertised address, so that it works through a mapped port.
 func (f *ClientFlags) WithObserver(ctx context.Context, errs io.Writer, do func(context.Context, *router.Client) error) error {
-	config, err := f.Config(errs)
-	if err != nil {
-		return err
-	}
 	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
 	defer cancel()
-	c, err := router.New(ctx, router.Config{
-		Addresses: config.Addresses, TLS: config.TLS, Secret: config.Secret, SecretOptional: config.SecretOptional,
-		Timeout: config.Timeout, Log: config.Log, KeepFirstAddress: true,
+	c, err := Connect(ctx, f, errs, func(ctx context.Context, config client.Config) (*router.Client, error) {
+		return router.New(ctx, router.Config{
+			Addresses: config.Addresses, TLS: config.TLS, Secret: config.Secret, SecretOptional: config.SecretOptional,
+			Timeout: config.Timeout, Log: config.Log, KeepFirstAddress: true,
+		})
 	})
 	if err != nil {
-		return ExplainConnect(err)
+		return err
 	}
 	defer c.Close()
 	return do(ctx, c)

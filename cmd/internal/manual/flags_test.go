@@ -18,6 +18,11 @@ type flagRow struct{ name, initial, usage string }
 
 func describeFlag(f *pflag.Flag) flagRow {
 	_, usage := pflag.UnquoteUsage(f)
+	if variables := cli.VariablesOf(f); len(variables) == 0 {
+		usage += " (no variable)"
+	} else if !slices.Equal(variables, []string{cli.UsualVariable(f)}) {
+		usage += " (variable: " + code(variables...) + ")"
+	}
 	row := flagRow{name: code("--" + f.Name), usage: usage}
 	if !slices.Contains([]string{"[]", "0", "0s", "false"}, f.DefValue) {
 		row.initial = code(strings.Trim(f.DefValue, "[]"))

@@ -1,15 +1,9 @@
 package systemtest
 
 import (
-	"context"
 	"os"
 	"regexp"
-	"slices"
-	"strings"
 	"testing"
-
-	"github.com/understudy-kv/understudy/cmd/internal/cli"
-	"github.com/understudy-kv/understudy/kv/server"
 )
 
 // firstMatch returns the first match of a pattern in a file of the repository.
@@ -23,39 +17,18 @@ func firstMatch(t *testing.T, file, pattern string) string {
 	return string(match)
 }
 
-func TestDocumentedSingleNodePassesCheck(t *testing.T) {
-	skipIfShort(t)
-	t.Parallel()
-	const pattern = `understudy init --data-dir .*`
+// A test in docs runs the command of the manual.
+func TestPackageAdvisesTheDocumentedInit(t *testing.T) {
+	const pattern = `understudy init --data-dir .* --replication-factor.*`
 	line := firstMatch(t, "docs/install.md", pattern)
 	if printed := firstMatch(t, "cmd/release/postinstall.sh", pattern); printed != line {
 		t.Errorf("the package advises %q, but the manual %q", printed, line)
 	}
-	dir := t.TempDir()
-	if code, _, errs := understudy(t, slices.Concat(strings.Fields(line)[1:], []string{"--data-dir", dir, "--partitions", "2"})...); code != cli.ExitOK {
-		t.Fatal(errs)
-	}
-	node, err := server.Start(t.Context(), server.Config{DataDir: dir, Addr: unusedAddress(t), RedisAddr: unusedAddress(t)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer node.Shutdown(context.Background())
-	eventually(t, "status --check passes", func() bool {
-		code, _, _ := understudy(t, "status", "--check", "--addr", node.Addr())
-		return code == cli.ExitOK
-	})
-	checkCommand(t, strings.Fields(firstMatch(t, "docs/install.md", `understudy settings --replication-factor 3.*`)), nil)
 }
 
 func TestDocumentedRestoresAreComplete(t *testing.T) {
-	line := firstMatch(t, "docs/install.md", `understudy import .*`)
-	checkCommand(t, strings.Fields(line), nil)
-	if !strings.Contains(line, "--users") || !strings.Contains(line, "--secret-file") || !strings.Contains(line, "--addr") {
-		t.Errorf("%q lacks the users, the secret or the address", line)
-	}
-	if job := firstMatch(t, "docs/kubernetes.md", `"understudy","import".*`); !strings.Contains(job, `"--users"`) {
-		t.Errorf("%s lacks the users", job)
-	}
+	firstMatch(t, "docs/install.md", `understudy import .* --with-metadata`)
+	firstMatch(t, "docs/kubernetes.md", `"understudy","import",.*"--with-metadata"`)
 }
 
 // Go looks for the system's CAs at this path, and the base image has none.

@@ -24,7 +24,7 @@ import (
 const readyPause = 100 * time.Millisecond
 
 func newReady() *cobra.Command {
-	var f cli.ClientFlags
+	f := cli.ClientFlags{OnlyAddresses: true}
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "ready",

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/admin"
 	"github.com/understudy-kv/understudy/kv/backup"
@@ -221,16 +222,16 @@ func explainBackupSpace(err error) error {
 
 // connectForBackup returns a client that can receive snapshots, which the caller must close, and its secret, if any.
 func connectForBackup(ctx context.Context, flags *cli.ClientFlags, errs io.Writer) (*router.Client, *router.Secret, error) {
-	c, err := flags.Config(errs)
-	if err != nil {
-		return nil, nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, flags.Timeout)
 	defer cancel()
-	r, err := backup.Connect(ctx, router.Config{
-		Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
+	var secret *router.Secret
+	r, err := cli.Connect(ctx, flags, errs, func(ctx context.Context, c client.Config) (*router.Client, error) {
+		secret = c.Secret
+		return backup.Connect(ctx, router.Config{
+			Addresses: c.Addresses, TLS: c.TLS, Secret: c.Secret, SecretOptional: c.SecretOptional, Timeout: c.Timeout, Log: c.Log,
+		})
 	})
-	return r, c.Secret, cli.ExplainConnect(err)
+	return r, secret, err
 }
 
 // readUsers returns the cluster's users as an ACL file. The data is worth saving even if they cannot be read.

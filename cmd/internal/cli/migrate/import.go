@@ -29,7 +29,7 @@ const exitLeftOut = 3
 type importFlags struct {
 	cli.ClientFlags
 	check, replace, once, scan, json bool
-	keepExisting                     bool
+	keepExisting, withMetadata       bool
 	users, settings                  string
 	databases, patterns              []string
 	passwordFile, ca, cert, key      string // the credentials for the source
@@ -69,7 +69,7 @@ was interrupted before it was complete, and 1 if it failed or writes may be miss
 		Example: `  understudy import --check dump.rdb     # count the keys and estimate their memory
   understudy import dump.rdb --addr 10.0.0.1:7100
   understudy import shard1.rdb shard2.rdb shard3.rdb
-  understudy import backup.rdb --users backup.rdb.acl --settings backup.rdb.json
+  understudy import backup.rdb --with-metadata   # also its users and settings
   understudy import backup.rdb --db 2 --match 'cart:*' --replace
   understudy import backup.rdb --keep-existing
   understudy import --users users.acl
@@ -90,6 +90,7 @@ was interrupted before it was complete, and 1 if it failed or writes may be miss
 	flags.StringArrayVar(&f.patterns, "match", nil, "glob-style `pattern` of the keys to import, as for SCAN; may be repeated (default: all keys)")
 	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace after the keys, such as FILE.acl of a backup")
 	flags.StringVar(&f.settings, "settings", "", "FILE.json of a backup, whose Sentinel names, eviction policy and notifications to set after the keys")
+	flags.BoolVar(&f.withMetadata, "with-metadata", false, "also restore a backup's users from FILE.acl and its settings from FILE.json, where those files exist")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and progress as JSON lines on standard error")
 	flags.BoolVar(&f.once, "once", false, "with a URL, exit after catching up instead of following until interrupted")
 	flags.BoolVar(&f.scan, "scan", false, "with a URL, use SCAN and DUMP instead of replication")
@@ -97,7 +98,7 @@ was interrupted before it was complete, and 1 if it failed or writes may be miss
 	flags.StringVar(&f.ca, "source-tls-ca", "", "PEM file of the CA that signed the source's certificate (default: the system's CAs)")
 	flags.StringVar(&f.cert, "source-tls-cert", "", "PEM file of the client certificate for the source")
 	flags.StringVar(&f.key, "source-tls-key", "", "PEM file of the private key for --source-tls-cert")
-	cli.NotFromEnvironment(flags, "check", "replace", "keep-existing", "users", "settings", "once", "scan", "db", "match")
+	cli.NotFromEnvironment(flags, "check", "replace", "keep-existing", "users", "settings", "with-metadata", "once", "scan", "db", "match")
 	return cmd
 }
 
@@ -107,6 +108,9 @@ func (f *importFlags) run(cmd *cobra.Command, sources []string) error {
 	defer stop()
 	if err := f.checkCombination(sources); err != nil {
 		return cli.UsageWithHelp(cmd, err)
+	}
+	if f.withMetadata {
+		f.findMetadata(cmd, sources[0])
 	}
 	selection, err := f.selection(cmd)
 	if err != nil {
@@ -228,6 +232,10 @@ func hasOwnPassword(ctx context.Context, c *client.Client) bool {
 func (f *importFlags) checkCombination(sources []string) error {
 	isURL := slices.ContainsFunc(sources, urlPrefix.MatchString)
 	switch {
+	case f.withMetadata && (len(sources) != 1 || isURL || sources[0] == "-"):
+		return errors.New("--with-metadata needs the name of one backup file; with other sources, use --users and --settings")
+	case f.withMetadata && (f.keepExisting || f.users+f.settings != ""):
+		return errors.New("--with-metadata cannot be combined with --users, --settings or --keep-existing")
 	case len(sources) == 0 && f.users == "" && f.settings == "":
 		return errors.New("nothing to import: name RDB files or a redis:// URL, or give --users or --settings")
 	case f.keepExisting && f.replace:

@@ -198,7 +198,7 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 func (f *importFlags) importSettings(ctx context.Context, c *client.Client, plan importPlan, current appSettings, result *importResult) error {
 	if f.settings == "" {
 		for _, source := range plan.sources {
-			path := strings.TrimSuffix(source, ".gz") + ".json"
+			path := metadataFile(source, ".json")
 			if saved, err := readSavedSettings(path); err == nil && saved.missingFrom(current) != "" {
 				result.Warnings = append(result.Warnings, fmt.Sprintf("These settings of the backup are not imported: %s. "+
 					"To set them, run 'understudy import --settings %s'.", saved.missingFrom(current), path))

@@ -2,6 +2,7 @@ package migrate
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
+	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
 	"github.com/understudy-kv/understudy/kv/server"
 )
 
@@ -59,6 +61,30 @@ func TestSettingsAreRestored(t *testing.T) {
 	expectOutput(t, target, "import --settings "+c.restored+".json", cli.ExitOK, "Imported the settings.")
 	expectOutput(t, target, "settings", cli.ExitOK, "one,two", "allkeys-lru", `"cache:"`, `"queue:"`)
 	expectOutput(t, target, "import --replace --json "+backup, cli.ExitOK, `"warnings":[]`)
+}
+
+func TestMetadataIsRestoredOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	source, target, backup := startNode(t, server.LocalConfig{}), startNode(t, server.LocalConfig{}), filepath.Join(t.TempDir(), "backup.rdb")
+	restore := "import --with-metadata " + backup
+	expectOutput(t, source, "settings --sentinel-names saved", cli.ExitOK, "saved")
+	expectOutput(t, source, "backup "+backup, cli.ExitOK, backup+".json")
+	expectOutput(t, target, restore, cli.ExitOK, "Imported the settings.")
+	expectOutput(t, target, "settings", cli.ExitOK, "saved")
+
+	clitest.WriteLines(t, backup+".acl", "user app on nopass ~* +get")
+	if out := expectOutput(t, target, "import --json "+backup, cli.ExitOK, `"complete":true`); strings.Contains(out, `"users":1`) {
+		t.Errorf("a plain import has imported users: %s", out)
+	}
+	expectOutput(t, target, restore+" --json", cli.ExitOK, `"users":1`)
+	if err := errors.Join(os.Remove(backup+".json"), os.Rename(backup, backup+".gz")); err != nil {
+		t.Fatal(err)
+	}
+	expectOutput(t, target, restore+".gz --json", cli.ExitOK, `"users":1`, "no settings are restored")
+
+	for _, rest := range []string{"", "-", "a.rdb b.rdb", "a.rdb --users a.acl", "a.rdb --settings a.json", "a.rdb --keep-existing"} {
+		expectOutput(t, target, "import --with-metadata "+rest, cli.ExitUsage, "--with-metadata ")
+	}
 }
 
 func TestEvictionIsReported(t *testing.T) {

@@ -11,9 +11,11 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
@@ -73,6 +75,24 @@ func explainMissingFile(name string, err error) error {
 	return err
 }
 
+// findMetadata sets --users and --settings to the files beside a backup.
+func (f *importFlags) findMetadata(cmd *cobra.Command, backup string) {
+	f.users, f.settings = metadataFile(backup, ".acl"), metadataFile(backup, ".json")
+	if f.settings == "" { // only a cluster with users has the other file
+		cli.Warn(cmd, "the backup has no .json file beside it, so no settings are restored")
+	}
+}
+
+// metadataFile returns the path of a file beside a backup that may since have been compressed, or "" if there is none.
+func metadataFile(backup, extension string) string {
+	for _, name := range []string{backup, strings.TrimSuffix(backup, ".gz")} {
+		if _, err := os.Lstat(name + extension); !errors.Is(err, os.ErrNotExist) {
+			return name + extension
+		}
+	}
+	return ""
+}
+
 func (f *importFlags) readUsers() ([]directory.User, error) {
 	if f.users == "" {
 		return nil, nil
@@ -95,8 +115,8 @@ func (f *importFlags) openFile(ctx context.Context, errs io.Writer, name string,
 			return nil, errors.New("standard input is a terminal; pipe an RDB file into it, or name the file")
 		}
 		name = "standard input"
-	} else if _, err := os.Stat(name + ".acl"); err == nil && f.users == "" && !f.json && !f.keepExisting {
-		fmt.Fprintf(errs, "The users in %[1]s.acl are not imported unless you add --users %[1]s.acl\n", name)
+	} else if users := metadataFile(name, ".acl"); users != "" && f.users == "" && !f.json && !f.keepExisting {
+		fmt.Fprintf(errs, "The users in %[1]s are not imported unless you add --users %[1]s\n", users)
 	}
 	return importer.OpenFile(ctx, name, r)
 }
