@@ -64,6 +64,9 @@ func (d *distance) unloaded() time.Duration { return d.lowest.latency }
 // isFar reports whether the round trips are so long that longer requests pay.
 func (d *distance) isFar() bool { return d.unloaded() >= farLatency }
 
+// isMeasured reports whether the leader is far, and [distance.unloaded] says how far: see [distance.noteWrite].
+func (d *distance) isMeasured() bool { return d.unloaded() > farLatency }
+
 // isLoaded reports whether the last write has spent much of its time waiting, for example for a CPU or a disk.
 func (d *distance) isLoaded() bool { return d.newest.latency > d.unloaded()*3/2 }
 

@@ -115,7 +115,7 @@ func (p *partition) strideBytes(usualBytes int) int {
 func (p *partition) piecesInFlight(u *upload) int {
 	pieces := p.strideBytes(0)/p.actor.config.Scale.Bytes(uploadPieceBytes) + 1
 	unloaded := p.distance.unloaded()
-	if timeOnLinks := u.quickest - unloaded; timeOnLinks > 0 {
+	if timeOnLinks := u.quickest - unloaded; timeOnLinks > 0 && p.distance.isMeasured() {
 		// Only half of queueTime is left for the queue, because the reply to another node waits in it again.
 		pieces = min(pieces, int((unloaded+queueTime/2)/timeOnLinks))
 	}
