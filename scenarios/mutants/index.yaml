@@ -3671,8 +3671,8 @@
   checks: [balance-relieves]
 - id: BA07
   bug: balancing ignores the limits of destinations
-  scenarios: [balancing-everything]
-  checks: [moves-leave-room, balance-relieves]
+  package: kv/internal/placement/balance
+  checks: [TestReliefNeedsADestinationWithRoom]
 - id: BA08
   bug: balancing undoes an operator's moves
   scenarios: [balanced-memory]

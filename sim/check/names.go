@@ -585,8 +585,8 @@ const (
 	MovesFit = "moves-fit-in-memory"
 	// MovesLeaveRoom: automatic moves leave headroom for writes.
 	//
-	// A move that nobody has requested leaves a tenth of its destination's memory limit and disk space free, unless it relieves a
-	// node that lacks room, or its partition has no room for writes anyway.
+	// A move that nobody has requested fills at most 90% of its destination's memory limit and disk space, and healing at most 85%.
+	// It may go further if it relieves a node that lacks room, or if its partition has no room for writes anyway.
 	MovesLeaveRoom = "moves-leave-room"
 	// BalanceSafe: exceptions preserve failure tolerance.
 	//

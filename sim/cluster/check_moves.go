@@ -176,13 +176,16 @@ func mayBeRequested(m ring.Map, move ring.Move, destination ring.NodeID) bool {
 
 // checkHeadroom checks the destination of an automatic move, which the map includes.
 func (w *moveWatch) checkHeadroom(m ring.Map, move ring.Move, id ring.NodeID) {
-	level, takesWrites := reservePercent, false
+	level, takesWrites := healedPercent, false
 	for _, o := range m.Owners[move.Partition] {
-		switch owner, _ := m.Member(o); {
-		case owner.Failing():
-		case w.hasRoom(m, o):
-			takesWrites = true
-		case !slices.Contains(move.To, o): // the move relieves that server
+		if owner, _ := m.Member(o); owner.Failing() {
+			continue
+		}
+		hasRoom, leaves := w.hasRoom(m, o), !slices.Contains(move.To, o)
+		takesWrites = takesWrites || hasRoom
+		if leaves && hasRoom {
+			level = reservePercent
+		} else if leaves { // the move relieves that server
 			level = 100
 		}
 	}
