@@ -175,12 +175,17 @@ func (p *Protocol) mustWaitAfterVote(r *replica, m raft.Message) {
 
 // mustHavePreVotes checks that a candidate has received pre-votes from a majority, unless its leader asked it to
 // campaign. A candidate that cannot win disrupts the group. A delayed vote request may be sent after the pre-votes for
-// the next term have arrived.
+// the next term have arrived, or after the replica has learned of other voters.
 func (p *Protocol) mustHavePreVotes(r *replica, m raft.Message) {
-	if !m.Forced && !r.hasQuorum(func(n Node) bool { return n == r.id || r.preVotes[n] >= m.Term }) {
+	if !m.Forced && r.wonPreVote < m.Term && !r.hasPreVotes(m.Term) {
 		p.violate(CandidatesPreVoted, r, "campaigned in term %d without winning a pre-vote and without a leadership transfer",
 			m.Term)
 	}
+}
+
+// hasPreVotes reports whether a majority of the present voters has granted a pre-vote for a term, or for a later term.
+func (r *replica) hasPreVotes(term raft.Term) bool {
+	return r.hasQuorum(func(n Node) bool { return n == r.id || r.preVotes[n] >= term })
 }
 
 // noteVote records a vote or a pre-vote that reached a candidate.

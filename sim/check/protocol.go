@@ -71,6 +71,7 @@ type replica struct {
 	// Votes.
 	voteRequests []request              // the vote and pre-vote requests that it received
 	preVotes     map[Node]raft.Term     // the newest term for which each node granted it a pre-vote
+	wonPreVote   raft.Term              // the newest term for which it has had a majority of them
 	votes        map[Node]raft.Term     // the newest term in which each node voted for it
 	newestEntry  entryID                // the newest entry that it sent or received, which its log may contain
 	heartbeats   []heartbeat            // heartbeats that it has not answered yet
@@ -131,6 +132,9 @@ func (p *Protocol) MessageReceived(id Group, m raft.Message) {
 		r.noteVoteRequest(m, now)
 	case raft.GrantPreVote:
 		noteVote(&r.preVotes, &m)
+		if r.hasPreVotes(m.Term) {
+			r.wonPreVote = max(r.wonPreVote, m.Term)
+		}
 	case raft.GrantVote:
 		noteVote(&r.votes, &m)
 	case raft.Heartbeat:
