@@ -3,13 +3,17 @@ package cluster
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
+	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
 	"github.com/understudy-kv/understudy/sim/disk"
 	"github.com/understudy-kv/understudy/sim/exempt"
@@ -49,6 +53,12 @@ func (r *run) watchShortages() {
 		written: map[actors.NodeID]int{}, lastSeen: map[shortage]time.Duration{},
 	}
 	r.monitor.shortages, r.monitor.polls = w, append(r.monitor.polls, w.measureAll)
+	r.world.Observe(sim.KindsOf(sim.Stopped, sim.Crashed), func(e *sim.Event) {
+		maps.DeleteFunc(w.sizes, func(id replicaID, _ dataSize) bool {
+			hasCrashed := e.Kind == sim.Crashed && !r.monitor.consensus.Configuration(id.group).Has(check.Node(id.node))
+			return id.node == e.Node && (hasCrashed || e.To.Name == message.PeerName(raft.GroupID(id.group)))
+		})
+	})
 }
 
 // applied is called after a replica of a partition has applied an entry.
@@ -97,6 +107,8 @@ func (w *shortageWatch) measure(n actors.NodeID) {
 			snapshot := max(own.snapshot, committed.snapshot)
 			total = dataSize{total.memory + max(own.memory, committed.memory), total.snapshot + snapshot}
 			held, largest = append(held, p), max(largest, snapshot)
+		} else { // a replica that has left its group holds its memory until it learns that
+			total.memory += w.sizes[replicaID{g, n}].memory
 		}
 	}
 	note := func(code store.Code) {
