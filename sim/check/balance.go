@@ -27,10 +27,20 @@ func zonePairs(m ring.Map, owners []ring.NodeID) (pairs int) {
 
 // survivesZone reports whether the directory group and all partitions keep a majority without a zone.
 func survivesZone(m ring.Map, zone string) bool {
-	stops := func(owners []ring.NodeID) bool {
-		return 2*count(m, owners, func(o ring.Member) bool { return o.Zone != zone }) <= len(owners)
-	}
-	return !stops(m.DirectoryOwners) && !slices.ContainsFunc(m.Owners[:m.Span()], stops)
+	return !needsZone(m, m.DirectoryOwners, zone) && partitionsSurvive(m, zone)
+}
+
+func partitionsSurvive(m ring.Map, zone string) bool {
+	return !slices.ContainsFunc(m.Owners[:m.Span()], func(owners []ring.NodeID) bool { return needsZone(m, owners, zone) })
+}
+
+func needsZone(m ring.Map, owners []ring.NodeID, zone string) bool {
+	return 2*count(m, owners, func(o ring.Member) bool { return o.Zone != zone }) <= len(owners)
+}
+
+// WouldNeedZone reports whether a partition with some owners would depend on a zone whose loss all partitions of a map survive.
+func WouldNeedZone(m ring.Map, owners []ring.NodeID) bool {
+	return slices.ContainsFunc(zoneNames(m), func(zone string) bool { return partitionsSurvive(m, zone) && needsZone(m, owners, zone) })
 }
 
 // mustTolerateAsMuch checks that the target placement of a new map tolerates as many failures as the ring's placement.

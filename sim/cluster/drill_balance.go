@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim/check"
+	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
 const (
@@ -96,7 +97,10 @@ func (d *drill) balanceBytes() {
 	}
 	r.clearStores(check.BalanceRests)
 	hasReturned := func() bool {
-		return slices.EqualFunc(r.newestMap().Owners, goalWith(r.newestMap(), ring.Balance{}).Owners, ring.SameNodes)
+		m := r.newestMap()
+		return slices.EqualFunc(m.Owners, goalWith(m, ring.Balance{}).Owners, func(owners, home []ring.NodeID) bool {
+			return ring.SameNodes(owners, home) || r.excuses(exempt.WeakerRing, check.WouldNeedZone(m, home))
+		})
 	}
 	d.require(r.eventually(returnTime+settleLimit, hasReturned), check.BalanceRelieves, "the replicas have not returned: %v", r.newestMap().Balance)
 }

@@ -623,6 +623,11 @@ var (
 		Name: "repeated-choice", Checks: "balance-rests", Placement: true,
 		Reason: "A new controller may repeat a choice once, and the count starts again when the number of groups changes.",
 	})
+	WeakerRing = simulator(Row{
+		Name: "weaker-ring", Checks: "balance-relieves", Placement: true,
+		Reason: "A replica need not return to its place on the ring if the cluster would then depend on a zone whose loss it survives now.",
+		Manual: "balancing.md",
+	})
 	EvictingDestinations = simulator(Row{
 		Name: "evicting-destinations", Checks: "moves-leave-room", Placement: true,
 		Reason: "Moves are not judged in a cluster that evicts keys, because its nodes are full on purpose.",
