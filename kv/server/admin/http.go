@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -112,9 +113,14 @@ func (c Config) handler() http.Handler {
 	handlePage(mux, m)
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeReadiness(w, r, m.State()) })
 	mux.HandleFunc("GET /servez", func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), probeWait)
+		defer cancel()
 		s := *m.State()
-		if s.lacksOnlyCopies || s.isOnlyLeftBehind() || m.sharesFailure(r.Context(), &s) {
+		if s.lacksOnlyCopies || s.isOnlyLeftBehind() || m.sharesFailure(ctx, &s) {
 			s.Problems = nil
+		}
+		if s.Ready() && r.URL.Query().Has("majority") && m.blocksEvictions(ctx, &s) {
+			s.Problems = []string{"a replica cannot count toward its majority, because it is left behind, has stopped or needs a snapshot"}
 		}
 		if c.OutOfService != nil && c.OutOfService() {
 			s.Problems = append(slices.Clip(s.Problems), router.ErrOutOfService.Error())

@@ -37,10 +37,8 @@ func (m *Monitor) sharesFailure(ctx context.Context, s *State) bool {
 			return false
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, probeWait)
-	defer cancel()
 	v := m.Cluster(ctx).View
-	halted := v.GroupsWhere(func(p int) bool { return v.Leader(p) == 0 && len(v.StoppedOn(p)) > 0 })
+	halted := haltedGroups(v)
 	if slices.ContainsFunc(leaderless, func(p int) bool { return !slices.Contains(halted, p) }) {
 		return false
 	}
