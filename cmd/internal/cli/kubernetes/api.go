@@ -24,8 +24,9 @@ type api struct {
 }
 
 var (
-	errNotFound = errors.New("not found")
-	errConflict = errors.New("conflict")
+	errNotFound  = errors.New("not found")
+	errConflict  = errors.New("conflict")
+	errForbidden = errors.New("403 Forbidden")
 )
 
 func connectFromPod() (*api, error) {
@@ -47,9 +48,9 @@ func connectFromPod() (*api, error) {
 // An object has the fields of pods, nodes and StatefulSets that the chart reads.
 type object struct {
 	Metadata struct {
-		Name, UID, DeletionTimestamp string
-		Generation                   int64
-		Labels, Annotations          map[string]string
+		Name, UID, ResourceVersion, DeletionTimestamp string
+		Generation                                    int64
+		Labels, Annotations                           map[string]string
 	}
 	Spec   struct{ Replicas int }
 	Status struct {
@@ -97,9 +98,19 @@ func (a *api) createOnce(ctx context.Context, resource, name string, content fie
 	return nil
 }
 
-// deletePod never deletes a later pod of the same name.
+// evictPod fails while the disruption budget is used up. It never evicts a later pod of the same name.
+func (a *api) evictPod(ctx context.Context, pod object) error {
+	eviction := fields{
+		"apiVersion": "policy/v1", "kind": "Eviction", "metadata": fields{"name": pod.Metadata.Name},
+		"deleteOptions": fields{"preconditions": fields{"uid": pod.Metadata.UID}},
+	}
+	_, err := a.request(ctx, http.MethodPost, a.url("pods")+"/"+pod.Metadata.Name+"/eviction", eviction)
+	return err
+}
+
+// deletePod ignores the disruption budget. It fails if the pod has changed since it was read, because it may have become ready.
 func (a *api) deletePod(ctx context.Context, pod object) error {
-	options := fields{"preconditions": fields{"uid": pod.Metadata.UID}}
+	options := fields{"preconditions": fields{"uid": pod.Metadata.UID, "resourceVersion": pod.Metadata.ResourceVersion}}
 	_, err := a.request(ctx, http.MethodDelete, a.url("pods")+"/"+pod.Metadata.Name, options)
 	return err
 }
@@ -130,7 +141,11 @@ func (a *api) request(ctx context.Context, method, url string, content fields) (
 	case response.StatusCode >= http.StatusMultipleChoices:
 		var failure struct{ Message string }
 		_ = json.Unmarshal(reply, &failure) // without a message, the status has to do
-		return nil, fmt.Errorf("the Kubernetes API answered %s: %s", response.Status, failure.Message)
+		code := errors.New(response.Status)
+		if response.StatusCode == http.StatusForbidden {
+			code = errForbidden
+		}
+		return nil, fmt.Errorf("the Kubernetes API answered %w: %s", code, failure.Message)
 	}
 	return reply, err
 }

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
@@ -77,6 +78,10 @@ func TestChoiceOfTheNextPod(t *testing.T) {
 		{"old old old", "stopped on node 1", "db-0"},
 		{"new old old", "stopped on node 1", "wait"},
 		{"old old", "", "wait"},
+		{"old/unready old/unready old", "stopped on node 1", "db-0"},
+		{"old/unready old/unready old", "nodes 1 and 2 are left behind", "wait"},
+		{"old/unready old/unready old", "", "wait"},
+		{"old old/unready old/unready", "stopped on node 1", "wait"},
 	} {
 		objects := map[string]string{}
 		for i, pod := range strings.Fields(test.pods) {
@@ -88,6 +93,40 @@ func TestChoiceOfTheNextPod(t *testing.T) {
 			cluster.exempt = []ring.NodeID{1}
 		}
 		if got, err := nextStep(t, roller{release: newRelease(t, 3, objects, cluster)}); got != test.want {
+			t.Errorf("%+v: got %s (%v)", test, got, err)
+		}
+	}
+}
+
+func TestRollerEvictsReadyPods(t *testing.T) {
+	for _, test := range []struct {
+		pod      string
+		eviction int // the answer to it
+		want     string
+	}{
+		{"old", http.StatusCreated, "POST eviction"},
+		{"old", http.StatusTooManyRequests, "POST eviction, failed"},
+		{"old", http.StatusForbidden, "POST eviction, DELETE db-0"},
+		{"old/unready", http.StatusTooManyRequests, "DELETE db-0"},
+	} {
+		var requests []string
+		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			requests = append(requests, r.Method+" "+path.Base(r.URL.Path))
+			if r.Method == http.MethodPost {
+				w.WriteHeader(test.eviction)
+			}
+		}))
+		var pod object
+		if err := json.Unmarshal([]byte(podObject("db-0", test.pod)), &pod); err != nil {
+			t.Fatal(err)
+		}
+		r := roller{release: release{api: &api{s.Client(), s.URL, "default", os.DevNull}, out: io.Discard}}
+		err := r.replace(t.Context(), pod)
+		s.Close()
+		if err != nil {
+			requests = append(requests, "failed")
+		}
+		if got := strings.Join(requests, ", "); got != test.want {
 			t.Errorf("%+v: got %s (%v)", test, got, err)
 		}
 	}

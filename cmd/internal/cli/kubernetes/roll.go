@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,8 +47,7 @@ func (r roller) roll(ctx context.Context, limit time.Duration) error {
 			r.logf("All pods are up to date, and the cluster is ready.")
 			return nil
 		case err == nil:
-			r.logf("Replacing %s.", pod.Metadata.Name)
-			err = r.api.deletePod(ctx, *pod)
+			err = r.replace(ctx, *pod)
 		}
 		if err != nil && err.Error() != shown {
 			shown = err.Error()
@@ -58,6 +58,25 @@ func (r roller) roll(ctx context.Context, limit time.Duration) error {
 		}
 	}
 	return context.Cause(ctx)
+}
+
+// replace evicts a ready pod, because a drain may have taken another pod since the pods were read. It deletes an unready pod, which
+// the disruption budget already counts as missing, and would keep beside a second unready pod.
+func (r roller) replace(ctx context.Context, pod object) error {
+	stop := r.api.deletePod
+	if pod.isReady() {
+		stop = r.api.evictPod
+	}
+	err := stop(ctx, pod)
+	if pod.isReady() && errors.Is(err, errForbidden) { // charts before 1.2.0 allow no evictions
+		r.logf("Deleting %s without the disruption budget, because its eviction is forbidden. Upgrade the chart.", pod.Metadata.Name)
+		err = r.api.deletePod(ctx, pod)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot stop %s: %w", pod.Metadata.Name, err)
+	}
+	r.logf("Replacing %s.", pod.Metadata.Name)
+	return nil
 }
 
 // choosePod returns the pod to replace now, or nil if the work is done. An error is a reason to wait.
@@ -99,13 +118,17 @@ func (r roller) chooseNode(ctx context.Context) (*object, error) {
 			return &pod, nil
 		}
 	}
+	var notReady error
 	if len(unready) > 0 {
-		return nil, fmt.Errorf("%s is not ready", unready[0].Metadata.Name)
+		notReady = fmt.Errorf("%s is not ready", unready[0].Metadata.Name)
+		if !slices.ContainsFunc(unready, func(pod object) bool { return !isCurrent(pod) }) {
+			return nil, notReady
+		}
 	}
 
 	cluster, err := r.observe(ctx)
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(notReady, err)
 	}
 	var master *object // comes last, so that its clients move only once
 	for ordinal, pod := range slices.Backward(pods) {
@@ -113,6 +136,11 @@ func (r roller) chooseNode(ctx context.Context) (*object, error) {
 		isExempt := func(m ring.Member) bool { return slices.Contains(cluster.exempt, m.ID) && r.ordinalOf(m) == ordinal }
 		switch {
 		case isCurrent(pod):
+		case notReady != nil:
+			// Stopped replicas can make several pods unready, and only a corrected binary cures them.
+			if !pod.isReady() && slices.ContainsFunc(cluster.members, isExempt) {
+				return &pod, nil
+			}
 		case cluster.obstacle != "" && !slices.ContainsFunc(cluster.members, isExempt):
 		case slices.ContainsFunc(cluster.members, isMaster):
 			master = &pod
@@ -121,9 +149,9 @@ func (r roller) chooseNode(ctx context.Context) (*object, error) {
 		}
 	}
 	if master == nil && cluster.obstacle != "" {
-		return nil, errors.New(cluster.obstacle)
+		return nil, cmp.Or(notReady, errors.New(cluster.obstacle))
 	}
-	return master, nil
+	return master, notReady
 }
 
 // readSet returns a StatefulSet. It fails until the change has been applied, which may be after the roller has started.
