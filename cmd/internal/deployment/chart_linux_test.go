@@ -54,6 +54,13 @@ func TestChart(t *testing.T) {
 			{"uninstall and install again", o.reinstall},
 			{"lose all volumes", o.loseVolumes},
 		}},
+		{"budget", []step{
+			{"install on small volumes", o.installSmall},
+			{"evict a pod during an update", o.evictDuringUpdate},
+			{"leave a pod behind", o.leaveBehind},
+			{"update beside that pod", o.updateBesideFullDisk},
+		}},
+		{"released-image", []step{{"upgrade only the image of the released chart", o.upgradeImageOnly}}},
 		{"released", []step{{"upgrade the released chart", o.upgradeReleased}}},
 		{"released-repeated", []step{{"upgrade a release that repeats a variable", o.upgradeRepeated}}},
 		{"parent", []step{{"install as a dependency", o.installParent}}},
@@ -89,7 +96,7 @@ func (o operator) play(t *testing.T, steps []step) {
 	o.run(`set -e
 		helm list --short | xargs -r helm uninstall --wait --cascade foreground
 		kubectl delete deployments,statefulsets,cronjobs,jobs,pdb --all --cascade=foreground
-		kubectl delete pvc,configmaps,roles,rolebindings --all
+		kubectl delete pvc,configmaps,roles,rolebindings,limitranges --all
 		kubectl delete secrets --field-selector metadata.name!=tls,metadata.name!=redis
 		rm -f logs/*`)
 	o.forgetStops()
@@ -104,13 +111,19 @@ func (o operator) install() {
 	o.expect("the zones", fmt.Sprint(slices.Sorted(slices.Values(zones))), "[a b c]")
 	o.exec("db-0", "put greeting hello")
 	o.run("kubectl create job first --from=cronjob/db-backup && kubectl wait --for=condition=Complete job/first --timeout=2m")
-	o.run("kubectl wait --for=jsonpath={.status.disruptionsAllowed}=1 pdb/db")
+	o.awaitBudget(1)
 	o.await("the archive", func() bool { return o.status().Archive != nil })
 }
 
 func (o operator) upgrade() {
 	const master = "db-1"
 	o.exec("db-0", "node lead "+master+"."+service+":7100 --wait 2m")
+	o.underLoad(func() { o.run(upgrade + " --set env.UNDERSTUDY_IDLE_TIMEOUT=5m") })
+	o.expect("the restarts", fmt.Sprint(o.takeStops()), "[db-2 db-0 "+master+"] 1")
+}
+
+// underLoad requires that all writes from the archive's pod succeed while a change runs. A scenario can call it once.
+func (o operator) underLoad(change func()) {
 	ctx, stop := context.WithCancel(o.Context())
 	defer stop()
 	writes := make(chan int, 1)
@@ -124,11 +137,10 @@ func (o operator) upgrade() {
 		}
 		writes <- n
 	}()
-	o.run(upgrade + " --set env.UNDERSTUDY_IDLE_TIMEOUT=5m")
+	change()
 	stop()
 	want := fmt.Sprint(<-writes)
 	o.expect("the counter", o.exec("db-0", "get counter"), want)
-	o.expect("the restarts", fmt.Sprint(o.takeStops()), "[db-2 db-0 "+master+"] 1")
 }
 
 func (o operator) rollBack() {

@@ -90,6 +90,10 @@ func (p *pod) mountVolumes(api *controlPlane) bool {
 		case v.PersistentVolumeClaim != nil:
 			check(api.request("GET", namespaced+"persistentvolumeclaims/"+v.PersistentVolumeClaim.ClaimName, nil, &object))
 			dir = workDir + "/claims/" + object.Metadata.UID
+			if _, err := os.Stat(dir); err != nil { // a file system of its own, which a test can fill
+				check(os.MkdirAll(dir, 0o755))
+				check(syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1g,mode=755"))
+			}
 		case v.Secret != nil:
 			if api.request("GET", namespaced+"secrets/"+v.Secret.SecretName, nil, &object) != nil && !v.Secret.Optional {
 				return false

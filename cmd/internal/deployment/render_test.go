@@ -1,6 +1,7 @@
 package deployment
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -162,9 +163,8 @@ func TestBadValuesAreExplained(t *testing.T) {
 		{"extraVolumes: [{name: data, emptyDir: {}}]", "Choose another name"},
 		{"memory: 0.4Gi", "at least 512Mi"},
 		{"storage: 0.0Gi", "storage"},
-		{"memory: 64Gi", "memory=64Gi allows 32768Mi of data. Raise storage to 97Gi"},
-		{"{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 6gb}}", "allows 6144Mi"},
-		{"{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 0}}", "allows 32768Mi"},
+		{"helpers: {requests: {cpu: 1}}", "requests"},
+		{"cpuLimit: 2Gi", "cpuLimit"},
 	} {
 		if out, err := template(t, chartDir, test.values); err == nil || !strings.Contains(out, test.want) {
 			t.Errorf("%s: want %q, got %.300s", test.values, test.want, out)
@@ -172,12 +172,45 @@ func TestBadValuesAreExplained(t *testing.T) {
 	}
 }
 
-func TestSizesThatFit(t *testing.T) {
+func TestSmallVolumesGetAWarning(t *testing.T) {
 	t.Parallel()
-	render(t, chartDir, "{memory: 0.5Gi, storage: 0.01T}")
-	render(t, chartDir, "{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 3000}}")
-	render(t, chartDir, "{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 2147483648}}")
-	render(t, chartDir, "memory: 64Gi", "--is-upgrade") // 'make helm' checks that an upgrade cannot raise it
+	for _, test := range []struct{ values, want string }{
+		{"{memory: 0.5Gi, storage: 0.01T}", ""},
+		{"{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 3000}}", ""},
+		{"{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 2147483648}}", ""},
+		{"memory: 16Gi", "memory=16Gi allows 8192Mi of data, so the disks can fill first. Raise storage to 25Gi"},
+		{"storage: 2Gi", "storage is 2Gi"},
+		{"{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 6gb}}", "allows 6144Mi"},
+		{"{memory: 64Gi, env: {UNDERSTUDY_MAX_MEMORY: 0}}", "allows 32768Mi"},
+	} {
+		out, err := template(t, chartDir, test.values)
+		_, warning, warns := strings.Cut(out, "\n# Warning: ")
+		if err != nil || warns != (test.want != "") || !strings.Contains(warning, test.want) {
+			t.Errorf("%s: want %q, got %v and %.300s", test.values, test.want, err, cmp.Or(warning, out))
+		}
+	}
+}
+
+func TestValuesReachTheResourcesOfEveryContainer(t *testing.T) {
+	t.Parallel()
+	large := map[string]string{"understudy": "1 4Gi 2 4Gi", "backup": "500m 1Gi 2 1Gi", "archive": "250m 384Mi 2 384Mi"}
+	count := 0
+	for name, object := range render(t, chartDir, allParts+"cpuLimit: 2\nhelpers: {cpu: 0.2, cpuLimit: 300m, memory: 256Mi}") {
+		for _, kind := range []string{"initContainers", "containers"} {
+			containers, _ := at(podTemplate(object), "spec", kind).([]any)
+			for _, c := range containers {
+				count++
+				requests, limits := at(c, "resources", "requests"), at(c, "resources", "limits")
+				got := strings.Join([]string{text(requests, "cpu"), text(requests, "memory"), text(limits, "cpu"), text(limits, "memory")}, " ")
+				if want := cmp.Or(large[text(c, "name")], "0.2 256Mi 300m 256Mi"); got != want {
+					t.Errorf("%s in %s: got %s, want %s", text(c, "name"), name, got, want)
+				}
+			}
+		}
+	}
+	if count != 8 {
+		t.Errorf("the chart has %d containers", count)
+	}
 }
 
 func copyChart(t *testing.T, dir string) {

@@ -5,23 +5,27 @@ import (
 	"strings"
 )
 
-// upgradeReleased changes first the chart and then the image. The release has more memory than a new release could have on its volumes.
+// upgradeReleased changes first the chart and then the image. The release has too much memory for its volumes.
 func (o operator) upgradeReleased() {
 	const identities = "kubectl get statefulsets,services,pvc,pdb,cronjobs -o custom-columns=:metadata.name,:metadata.uid"
 	o.run("helm install db ./released --wait --set memory=16Gi,backup.enabled=true,archive.enabled=true,image=" + releasedImage)
 	o.exec("db-0", "put greeting hello")
 	before := o.run(identities)
 	secret := o.run(readSecret)
-	o.run(upgrade)
+	o.expectWarning(o.run(upgrade))
 	o.expectRoll()
 	o.run(upgrade + " --set image=understudy:new")
 	o.expectRoll()
 	o.expect("the objects", o.run(identities), before)
 	o.expect("the value", o.exec("db-2", "get greeting"), "hello")
 	o.expect("the login with the secret", o.logIn("db-0", secret), "+OK")
-	if out, err := shell(upgrade + " --set memory=17Gi"); err == nil || !strings.Contains(out, "Raise storage") {
-		o.Errorf("with more memory: %v\n%s", err, out)
-	}
+}
+
+// upgradeImageOnly runs the current roller with a role that allows no evictions.
+func (o operator) upgradeImageOnly() {
+	o.run("helm install db ./released --wait --set image=" + releasedImage)
+	o.run("helm upgrade db ./released --wait --reuse-values --set image=understudy:new")
+	o.expectRoll()
 }
 
 // upgradeRepeated applies on the client, as Helm 3 does. Only then can the released chart override one of its own variables.

@@ -2,5 +2,5 @@ apiVersion: v2
 name: understudy
 description: A replicated, linearizable key-value store that speaks the Redis protocol
 type: application
-version: 1.1.0
+version: 1.2.0
 kubeVersion: ">=1.30.0-0" # for the sleep before a pod stops

@@ -106,8 +106,8 @@ spec:
             - {name: redis, containerPort: 7000}
             - {name: nodes, containerPort: 7100}
             - {name: http, containerPort: 7200}
-          readinessProbe: # the node is ready, and is not cut off from the others
-            httpGet: {path: /servez, port: http}
+          readinessProbe: # the node can serve clients, and counts toward its majorities, as the disruption budget assumes
+            httpGet: {path: "/servez?majority", port: http}
             periodSeconds: 1
             failureThreshold: 2
           lifecycle: # the Services stop sending clients to a terminating pod before the node drains the clients that it has

@@ -12,9 +12,12 @@ replicas: 3 # the number of pods; run "understudy node remove" before lowering i
 replicationFactor: 3 # of a new cluster; change it later with "understudy settings"
 
 cpu: "1"
+cpuLimit: "" # of the nodes, the backups and the archive; set it only if a LimitRange or a quota requires one
 memory: 4Gi # about half of it holds keys and values
-storage: 10Gi # allow three times the keys and values, plus 512Mi; less than twice is refused
+storage: 10Gi # allow three times the keys and values, plus 512Mi; less than twice brings a warning
 storageClass: "" # of all volumes; empty selects the default class
+# The resources of the init containers, the roller and the short jobs. They request up to 50m and 128Mi by default.
+helpers: {} # such as {cpu: 200m, cpuLimit: 500m, memory: 256Mi}
 
 # A Secret with the key "password", for Redis clients. Without it, they need the cluster's secret.
 passwordSecret: ""

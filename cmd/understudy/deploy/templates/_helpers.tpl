@@ -86,8 +86,16 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
+{{/* The resources of a container that holds data. The argument is a list of the chart's context, the CPU request and the memory. */}}
+{{- define "understudy.largeResources" -}}
+{requests: {cpu: {{ index . 1 | quote }}, memory: {{ last . }}}, limits: {memory: {{ last . }}
+{{- with (first .).Values.cpuLimit }}, cpu: {{ quote . }}{{ end }}}}
+{{- end }}
+
+{{/* The resources of any other container, with the same argument. The value helpers overrides the CPU request and the memory. */}}
 {{- define "understudy.smallResources" -}}
-{requests: {cpu: 50m, memory: 128Mi}, limits: {memory: 128Mi}}
+{{- $given := (first .).Values.helpers | default dict }}
+{{- include "understudy.largeResources" (list (dict "Values" $given) ($given.cpu | default (index . 1)) ($given.memory | default (last .))) }}
 {{- end }}
 
 {{- define "understudy.secretName" -}}
@@ -160,4 +168,19 @@ storageClassName: {{ quote . }}
 {{- $units := dict "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
 {{- $number := regexFind "^[0-9.]+" . }}
 {{- get $units (trimPrefix $number .) | default 1 | mulf $number | ceil | int64 }}
+{{- end }}
+
+{{/* A warning, unless a volume can hold the data twice: as the last snapshot, and as the next one. */}}
+{{- define "understudy.storageWarning" -}}
+{{- $data := div (include "understudy.bytes" .Values.memory) 2 }}
+{{- $limit := (include "understudy.givenEnv" . | fromJson).UNDERSTUDY_MAX_MEMORY | default "" | nospace | upper }}
+{{- $number := regexFind "^[0-9.]+" $limit }}
+{{- if float64 $number }}
+{{- $unit := regexFind "[KMGTB]" $limit | default (ternary "B" "M" (gt (float64 $number) 1048576.0)) }}
+{{- $data = printf "%s%si" $number $unit | include "understudy.bytes" | min $data }}
+{{- end }}
+{{- if lt (include "understudy.bytes" .Values.storage | int64) (mul $data 2) -}}
+Warning: storage is {{ .Values.storage }}, but memory={{ .Values.memory }} allows {{ div $data 1048576 }}Mi of data, so the disks can fill first.
+{{- printf " Raise storage to %dGi, or lower memory or env.UNDERSTUDY_MAX_MEMORY." (divf (mul $data 3) 1073741824 | addf 0.5 | ceil | int) }}
+{{- end }}
 {{- end }}

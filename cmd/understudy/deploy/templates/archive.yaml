@@ -26,9 +26,7 @@ spec:
           env:
             {{- include "understudy.clientEnv" . | nindent 12 }}
             - {name: UNDERSTUDY_ARCHIVE_KEEP, value: {{ .Values.archive.keep }}}
-          resources:
-            requests: {cpu: 250m, memory: {{ .Values.archive.memory }}}
-            limits: {memory: {{ .Values.archive.memory }}}
+          resources: {{ include "understudy.largeResources" (list . "250m" .Values.archive.memory) }}
           volumeMounts:
             - {name: data, mountPath: /data}
             {{- include "understudy.credentialsMounts" . | nindent 12 }}

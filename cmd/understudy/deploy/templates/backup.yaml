@@ -35,9 +35,7 @@ spec:
               env:
                 {{- include "understudy.clientEnv" . | nindent 16 }}
                 - {name: UNDERSTUDY_KEEP, value: {{ quote .Values.backup.keep }}}
-              resources:
-                requests: {cpu: 500m, memory: {{ .Values.backup.memory }}}
-                limits: {memory: {{ .Values.backup.memory }}}
+              resources: {{ include "understudy.largeResources" (list . "500m" .Values.backup.memory) }}
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 {{- include "understudy.credentialsMounts" . | nindent 16 }}
@@ -68,7 +66,7 @@ spec:
     - name: bind
       {{- include "understudy.container" . | nindent 6 }}
       command: [understudy, version]
-      resources: {{ include "understudy.smallResources" . }}
+      resources: {{ include "understudy.smallResources" (list . "50m" "128Mi") }}
   volumes:
     - name: backups
       persistentVolumeClaim: {claimName: {{ $name }}-backups}

@@ -23,7 +23,7 @@ spec:
         - {name: UNDERSTUDY_FORMER_NAME, value: {{ quote .Release.Name }}}
         {{- end }}
       terminationMessagePolicy: FallbackToLogsOnError
-      resources: {{ include "understudy.smallResources" . }}
+      resources: {{ include "understudy.smallResources" (list . "50m" "128Mi") }}
       volumeMounts:
         {{- include "understudy.credentialsMounts" . | nindent 8 }}
   volumes:

@@ -1,5 +1,8 @@
 {{- /* ../kubernetes.yaml gives the reasons for these settings. A test keeps both files equal. */ -}}
 {{- $annotations := dict "understudy/chart" .Chart.Name "understudy/rollout" (include "understudy.rollout" .) -}}
+{{- with include "understudy.storageWarning" . -}}
+# {{ . }}
+{{ end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "understudy.metadata" (dict "chart" . "name" (include "understudy.name" .) "annotations" $annotations) }}
@@ -57,7 +60,7 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - {name: UNDERSTUDY_ZONE_FILE, value: /run/understudy/zone}
             {{- end }}
-          resources: {{ include "understudy.smallResources" . }}
+          resources: {{ include "understudy.smallResources" (list . "50m" "128Mi") }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/understudy}
             {{- include "understudy.credentialsMounts" . | nindent 12 }}
@@ -77,7 +80,7 @@ spec:
             - {name: nodes, containerPort: 7100}
             - {name: http, containerPort: 7200}
           readinessProbe:
-            httpGet: {path: /servez, port: http}
+            httpGet: {path: "/servez?majority", port: http}
             periodSeconds: 1
             failureThreshold: 2
           lifecycle:
@@ -87,9 +90,7 @@ spec:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
             failureThreshold: 6
-          resources:
-            requests: {cpu: {{ quote .Values.cpu }}, memory: {{ .Values.memory }}}
-            limits: {memory: {{ .Values.memory }}}
+          resources: {{ include "understudy.largeResources" (list . .Values.cpu .Values.memory) }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/understudy}
             {{- include "understudy.credentialsMounts" . | nindent 12 }}

@@ -25,6 +25,13 @@ rules:
       {{- range until (int .Values.replicas) }}
       - {{ $name }}-{{ . }}
       {{- end }}
+  - apiGroups: [""]
+    resources: [pods/eviction]
+    verbs: [create]
+    resourceNames:
+      {{- range until (int .Values.replicas) }}
+      - {{ $name }}-{{ . }}
+      {{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
@@ -60,7 +67,7 @@ spec:
             - {name: UNDERSTUDY_ARCHIVE_SET, value: {{ $name }}-archive}
             {{- end }}
           terminationMessagePolicy: FallbackToLogsOnError
-          resources: {{ include "understudy.smallResources" . }}
+          resources: {{ include "understudy.smallResources" (list . "50m" "128Mi") }}
           volumeMounts:
             {{- include "understudy.credentialsMounts" . | nindent 12 }}
             - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
@@ -68,7 +75,7 @@ spec:
         - name: idle
           {{- include "understudy.container" . | nindent 10 }}
           command: [sleep, infinity]
-          resources: {requests: {cpu: 1m, memory: 32Mi}, limits: {memory: 32Mi}}
+          resources: {{ include "understudy.smallResources" (list . "1m" "32Mi") }}
       volumes:
         {{- include "understudy.credentialsVolumes" . | nindent 8 }}
         {{- include "understudy.accountVolume" . | nindent 8 }}

@@ -67,27 +67,6 @@
 {{- $_ := set $seen .name true }}
 {{- end }}
 
-{{- $memory := include "understudy.bytes" .Values.memory | int64 }}
-{{- if lt $memory 512000000 }}
+{{- if lt (include "understudy.bytes" .Values.memory | int64) 512000000 }}
 {{- fail (printf "memory is %s, but a node needs at least 512Mi" .Values.memory) }}
-{{- end }}
-
-{{- /* A volume must at least hold the data twice: as the last snapshot, and as the next one. */}}
-{{- $data := div $memory 2 }}
-{{- $limit := $env.UNDERSTUDY_MAX_MEMORY | default "" | nospace | upper }}
-{{- $number := regexFind "^[0-9.]+" $limit }}
-{{- if float64 $number }}
-{{- $unit := regexFind "[KMGTB]" $limit | default (ternary "B" "M" (gt (float64 $number) 1048576.0)) }}
-{{- $data = printf "%s%si" $number $unit | include "understudy.bytes" | min $data }}
-{{- end }}
-{{- if lt (include "understudy.bytes" .Values.storage | int64) (mul $data 2) }}
-{{- /* An existing release cannot change its volume template, so it is refused only more memory. */}}
-{{- $isRefused := .Release.IsInstall }}
-{{- with dig "resources" "limits" "memory" "" $container }}
-{{- $isRefused = gt $memory (include "understudy.bytes" . | int64) }}
-{{- end }}
-{{- if $isRefused }}
-{{- fail (printf "storage is %s, but memory=%s allows %dMi of data. Raise storage to %dGi, or lower memory or env.UNDERSTUDY_MAX_MEMORY"
-  .Values.storage .Values.memory (div $data 1048576) (divf (mul $data 3) 1073741824 | addf 0.5 | ceil | int)) }}
-{{- end }}
 {{- end }}
