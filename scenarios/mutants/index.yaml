@@ -3555,6 +3555,14 @@
   bug: a verification gives up the moments before an entry that panics
   package: kv/archive
   checks: [TestEntriesThatPanic]
+- id: KB01
+  bug: a node that cannot count toward a majority stays ready for the disruption budget
+  package: kv/server/admin
+  checks: [TestNodesThatCannotCountBlockEvictions]
+- id: KB02
+  bug: a fault of all nodes empties the Kubernetes Service
+  package: kv/server/admin
+  checks: [TestNodesThatCannotCountBlockEvictions]
 - id: BG01
   bug: a lock on all keys removes every expired key at once
   scenarios: [expiring-keys]
