@@ -224,7 +224,7 @@
   bug: a full window of lost messages is never resent
   source: 'etcd-io/etcd#14633, etcd-io/raft#54'
   scenarios: [small-windows]
-  checks: [leaders-take-work]
+  checks: [leaders-take-work, moves-end]
 - id: M86.a
   bug: truncated entries still count as uncommitted bytes
   source: 'etcd-io/raft@a370b6f'
@@ -1518,7 +1518,7 @@
 - id: SC9
   bug: the entry that raises the level does not name the partition
   scenarios: [rising-levels]
-  checks: [linearizability]
+  checks: [linearizability, subscribers-catch-up]
 - id: SC10
   bug: a script's undeclared keys lose their order in a pipeline that is ordered by key
   checks: [TestWhichCallsAreOrdered]
