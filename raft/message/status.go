@@ -38,7 +38,8 @@ type Status struct {
 	Calls, CallRate uint64
 	// Work counts the operations that the state machine has applied since it was loaded. A long command counts as several.
 	Work uint64
-	// CommitWait is how long a leader's first uncommitted entry has waited, or zero.
+	// CommitWait is how long a leader's first uncommitted entry has waited, or zero. For a leader that has not committed yet, it
+	// counts from the loss of the last leader that did.
 	CommitWait time.Duration
 }
 

@@ -102,7 +102,7 @@ func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 		s.CatchUp = p.catchUpStatus()
 	}
 	if s.Raft.Role == raft.Leader {
-		s.Report, s.CommitWait = p.machine.Report(query, now), p.commitWait(now)
+		s.Report, s.CommitWait = p.machine.Report(query, now), p.reportedCommitWait(now)
 	}
 	return s
 }

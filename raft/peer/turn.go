@@ -78,7 +78,9 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	p.ctx = ctx
 	out := p.replica.Step(&p.input)
 	p.ctx = nil
+	commit := p.status.Commit
 	p.replica.FillStatus(&p.status)
+	p.noteLeaderless(commit)
 	p.memory.log, p.memory.proposed = p.replica.LogMemory(), 0
 	if p.status.Role != role {
 		p.dropOutdated()

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/placement/planner"
 	"github.com/understudy-kv/understudy/kv/internal/placement/survey"
 	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -133,8 +134,26 @@ func (v View) Unavailable(p int) bool {
 const maxCommitWait = 5 * time.Second
 
 func (v View) cannotCommit(p int) bool {
-	_, leader := v.survey().Leader(p)
-	return leader.CommitWait >= maxCommitWait
+	id, leader := v.survey().Leader(p)
+	return leader.CommitWait >= maxCommitWait || v.needsFarVoter(p, id, leader.Raft.Configuration.Voters)
+}
+
+// needsFarVoter reports whether a leader has no majority without a voter that is so far away that commands time out. A client
+// that has waited for long needs two round trips, because it confirms the leader again.
+func (v View) needsFarVoter(p int, leader ring.NodeID, voters []raft.ID) bool {
+	near, far := 0, 0
+	for _, id := range voters {
+		h, _ := hearingOf(v.Answers[leader], ring.NodeID(id))
+		answer := v.Answers[ring.NodeID(id)]
+		switch replica, _ := answer.Replica(p); {
+		case h.Silent || h.Deaf || answer.Stuck || replica.Stopped != "":
+		case 2*h.RoundTrip >= maxCommitWait:
+			far++
+		default:
+			near++
+		}
+	}
+	return far > 0 && 2*near <= len(voters)
 }
 
 // Works reports whether the replica of the group p on a node is intact and close behind its leader.
