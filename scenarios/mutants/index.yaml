@@ -3083,6 +3083,18 @@
   bug: status counts failed replicas toward a majority
   scenarios: [predicted-losses]
   checks: [status-is-true]
+- id: OU01
+  bug: status calls a partition available if it has a leader that cannot commit
+  scenarios: [reported-outages]
+  checks: [status-is-true]
+- id: OU02
+  bug: status calls a partition unavailable if one of its nodes is down
+  scenarios: [reported-outages]
+  checks: [status-is-true]
+- id: OU03
+  bug: status misses a series of leaders of which none commits
+  scenarios: [reported-outages]
+  checks: [status-is-true]
 - id: DZ07
   bug: healing after a second death fills a node
   package: kv/controller

@@ -737,7 +737,8 @@ const (
 	// An idle replica reports the term, log, log size, commit index and snapshot that the harness has observed. A node answers
 	// every status request, lists all its replicas, and reports no problem with itself. It reports exactly those nodes as silent
 	// that are down. Its map has the correct members and leaders for the partitions that it replicates. No message contains data
-	// that no node can have sent.
+	// that no node can have sent. The summary names a partition that has left clients unanswered for ten seconds, and does not call
+	// a partition unavailable that has promptly answered deletions for that long.
 	StatusTrue = "status-is-true"
 	// ReadyAtLast: in a healed cluster every node becomes ready.
 	ReadyAtLast = "nodes-become-ready"

@@ -50,6 +50,7 @@ var drills = map[plan.Drill]func(*drill){
 	plan.RuledReplacement: onFullCluster(ruledPrefix, (*fullCluster).replace),
 	plan.FullReplacement:  onFullCluster("full-", (*fullCluster).replace),
 	plan.PredictedLoss:    (*drill).losePredicted,
+	plan.Outage:           (*drill).causeOutage,
 	plan.UnevenBytes:      (*drill).balanceBytes,
 	plan.UnevenCalls:      (*drill).balanceCalls,
 }

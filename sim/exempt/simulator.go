@@ -10,7 +10,7 @@ var (
 			"one-witness-is-not-enough grace-is-respected",
 		Reason: "A node with a slow CPU, a slow or stuck disk, or a clock that drifts by more than 4% may miss a time limit. Each limit " +
 			"starts again 0.4 s after the cause ends. The node must still not vote before its lease has ended on its own clock. A " +
-			"slow follower excuses a leader only if the leader has no quorum without it.",
+			"slow follower excuses a leader only if the leader has no quorum without it. The drill `outage` counts a disk that stays full as slow.",
 		Manual: "leaders.md#slow-disks",
 	})
 	SlowController = simulator(Row{

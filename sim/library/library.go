@@ -39,7 +39,7 @@ var order = []string{
 	"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores",
 	"roles-of-three", "roles-of-five", "roles-of-six", "roles-with-spares",
 	"filled-volumes", "troubled-disks", "troubled-links", "lossy-minorities", "healing-zones", "healing-volumes", "shrinking-zones",
-	"directory-zones", "predicted-losses",
+	"directory-zones", "predicted-losses", "reported-outages",
 	"balanced-memory", "balanced-volumes", "balanced-leaders", "balancing-everything",
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "trial-upgrades", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "damaged-replicas", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "watched-keys",

@@ -73,6 +73,9 @@ const (
 // PredictedLoss stops nodes and zones of an [Elastic] cluster for good, and compares the outcome with the prediction of status.
 const PredictedLoss Drill = "predicted-loss"
 
+// Outage gives an [Elastic] cluster lasting faults that may stop partitions, and compares what clients notice with what status reports.
+const Outage Drill = "outage"
+
 // The drills for the automatic balancing of an [Elastic] cluster.
 const (
 	// UnevenBytes stores data that must stay where it is, and then data that fills one server.
@@ -106,7 +109,7 @@ var (
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{
 		Divergence, DamagedMemory, FailedTransfer, FailedMoves, EmptyMember, JoinBesideCopy, FollowMaster, SlowMaster, StallingMaster,
-		PredictedLoss, UnevenBytes, UnevenCalls,
+		PredictedLoss, Outage, UnevenBytes, UnevenCalls,
 	}, fullDrills...)
 )
 

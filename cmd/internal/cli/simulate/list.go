@@ -41,7 +41,7 @@ var scenarioGroups = []struct {
 		"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores", "ailing-nodes",
 		"roles-of-three", "roles-of-five", "roles-of-six", "roles-with-spares",
 		"filled-volumes", "troubled-disks", "troubled-links", "lossy-minorities", "healing-zones", "healing-volumes", "shrinking-zones",
-		"directory-zones", "predicted-losses",
+		"directory-zones", "predicted-losses", "reported-outages",
 		"split-witnesses",
 	}},
 	{"Disk faults", []string{
