@@ -626,7 +626,7 @@ var (
 	WeakerRing = simulator(Row{
 		Name: "weaker-ring", Checks: "balance-relieves", Placement: true,
 		Reason: "A replica need not return to its place on the ring if the cluster would then depend on a zone whose loss it survives now.",
-		Manual: "balancing.md",
+		Manual: "balancing.md#balancing-bytes-and-calls",
 	})
 	EvictingDestinations = simulator(Row{
 		Name: "evicting-destinations", Checks: "moves-leave-room", Placement: true,
