@@ -12,6 +12,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -42,7 +43,8 @@ type Config struct {
 	// Stable is how long a node must have been serving before it is made a leader, or receives replicas after it was
 	// down.
 	Stable time.Duration
-	// MoveTimeout is how long a new replica may take to catch up. It doubles with each failure.
+	// MoveTimeout is how long a new replica may take to catch up. It doubles with each failure of its node, and with
+	// each late copy of its group, which may simply be large.
 	MoveTimeout time.Duration
 	// Backoff is how long a node to which moves have failed receives only replicas that no other node can take.
 	Backoff time.Duration
@@ -93,6 +95,7 @@ type Controller struct {
 
 	nodes       map[ring.NodeID]*node // one for each member
 	copying     map[int]time.Duration // by group: how long its new replica has been catching up
+	lateCopies  map[int]int           // by group: how many copies have timed out since it was last at its goal
 	transfers   map[int]transfer      // by group
 	comparisons map[int]comparison    // by partition
 	waits       Waits
@@ -127,7 +130,7 @@ func New(c Config, m ring.Map) *Controller {
 		c.MaxMoves = ring.MaxMoves
 	}
 	return &Controller{
-		config: c, m: m, transfers: map[int]transfer{}, comparisons: map[int]comparison{}, stopTimer: func() {},
+		config: c, m: m, transfers: map[int]transfer{}, comparisons: map[int]comparison{}, lateCopies: map[int]int{}, stopTimer: func() {},
 		planner: planner.New(planner.Config{Interval: c.Interval, Patience: c.Stable / 2, BusyCalls: c.BusyCalls}),
 		rules:   ruleHistory{bars: map[string]bar{}},
 	}
@@ -206,6 +209,7 @@ func (c *Controller) adopt(ctx actors.Context, m ring.Map) {
 		}
 	}
 	goal, err := directory.Goal(m)
+	maps.DeleteFunc(c.lateCopies, func(p, _ int) bool { return !m.HasGroup(p) || ring.SameNodes(m.OwnersOf(p), goal.OwnersOf(p)) })
 	isPlanned := m.Span() == c.m.Span() && !slices.Equal(m.Balance.Exceptions, c.m.Balance.Exceptions) &&
 		slices.Equal(m.Members, c.m.Members)
 	if !isPlanned && !slices.EqualFunc(goal.Owners, c.goal.Owners, slices.Equal[[]ring.NodeID]) {

@@ -34,8 +34,10 @@ type model struct {
 	compared   map[int]raft.Index // the entry of each group's newest comparison
 	// New replicas on the node full never catch up. Leadership transfers to the node unelectable always fail.
 	full, unelectable raft.ID
-	alter             func(*wire.NodeStatus) // modifies each status reply
-	inspect           func(before ring.Map)  // is called after each change of the map, unless it is nil
+	// large is a group whose new replicas never catch up.
+	large   *raft.Status
+	alter   func(*wire.NodeStatus) // modifies each status reply
+	inspect func(before ring.Map)  // is called after each change of the map, unless it is nil
 
 	rounds, copies, transfers int
 	raises                    [][]byte // the commands that were sent to partitions
@@ -138,7 +140,7 @@ func (w *model) change(g *raft.Status, q message.ChangeRequest) {
 	for _, id := range q.Voters {
 		if !g.Configuration.Votes(id) {
 			w.copies++
-			if id == w.full {
+			if id == w.full || g == w.large {
 				c.Voters, c.Learners, c.Target = g.Configuration.Voters, []raft.ID{id}, q.Voters
 			}
 		}
@@ -285,6 +287,24 @@ func TestQueuedMoveDoesNotTimeOut(t *testing.T) {
 	w.alter = func(*wire.NodeStatus) {}
 	w.run(10 * time.Second)
 	w.wantWait("replicas have failed on node 4")
+}
+
+// A partition may be too large for the timeout, whichever node receives it.
+func TestTimeoutDoublesAcrossDestinations(t *testing.T) {
+	const timeout = 20 * time.Second
+	w := newModelOf(t, 1, "", "", "", "", "")
+	w.controller.config.MoveTimeout, w.large = timeout, w.groups[0]
+	w.command(directory.Command{Kind: directory.Drain, Nodes: w.m.Owners[0][:1]})
+	attempts := map[uint64]bool{}
+	for range 14 * timeout / time.Second {
+		if move, moves := w.m.Move(0); moves && !ring.SameNodes(move.To, w.m.Owners[0]) {
+			attempts[move.Epoch] = true
+		}
+		w.run(time.Second)
+	}
+	if len(attempts) != 4 {
+		t.Errorf("%d copies began in 14 timeouts, want 4", len(attempts))
+	}
 }
 
 func TestStoppedReplicaIsReplaced(t *testing.T) {

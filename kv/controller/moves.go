@@ -136,7 +136,10 @@ func (r *round) mustCancel(g survey.Group, voters []ring.NodeID, move ring.Move)
 	}
 	for _, id := range ring.Without(move.To, voters) {
 		n := r.nodes[id]
-		late := r.copying[g.Partition]>>n.failures > r.config.MoveTimeout
+		late := r.copying[g.Partition]>>max(n.failures, r.lateCopies[g.Partition]) > r.config.MoveTimeout
+		if late {
+			r.lateCopies[g.Partition]++
+		}
 		if late || n.Down {
 			r.moveFailed(n, late)
 			return true
