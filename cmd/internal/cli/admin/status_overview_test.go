@@ -117,7 +117,9 @@ func TestOverview(t *testing.T) {
 		}, 1, 28, []string{"Node 4 and nodes 1-3,5-6 cannot hear each other", "Only 2 of 3", "firewall and network of node 4", "down (out of service"}},
 		{"firewall", "aabbcc", func(c *faultyCluster) {
 			c.silent = []ring.NodeID{4}
-			c.on(func(s *wire.NodeStatus) { s.Hearings = []wire.Hearing{{Node: 4, Deaf: s.ID != 5, ConnectError: "timeout"}} })
+			c.on(func(s *wire.NodeStatus) {
+				s.Hearings = []wire.Hearing{{Node: 4, Deaf: s.ID != 5, ConnectError: "timeout"}}
+			})
 		}, 1, 28, []string{"Node 4 cannot hear nodes 1-3,6", "unreachable (from here)", "would cause an outage"}},
 		{"returned", "aabbcc", func(c *faultyCluster) { c.m.Members[0].Down, c.m.Members[0].Downtime = true, time.Minute }, 0, 28, []string{
 			"starting (has just returned)",

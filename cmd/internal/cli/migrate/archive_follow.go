@@ -47,7 +47,7 @@ func newArchiveFollow() *cobra.Command {
 		Long: `Copy a base of the cluster's data to DIR, and then every committed write, about a second after
 it was made. The command runs until it is stopped, and continues where it left off when it
 starts again. It never delays the cluster. The nodes keep the entries that it has not copied
-while they have space, and 'understudy status' shows for how long. If entries or files are
+while they have space, and 'understudy status --all' shows for how long. If entries or files are
 lost, it records a gap and takes a new base.
 
 Files that end in .seg never change, so you can copy them to object storage at any time.`,
