@@ -423,9 +423,7 @@ func (p *partition) expire(ctx actors.Context) {
 		p.startSearch(ctx)
 	}
 	// A leader that answers other calls may have lost this request or its response, or may only be slow. So the wait
-	// doubles with each unanswered send. One short copy at a time adds no load, so a call is not left to time out after
-	// a few losses.
-	hasResent := false
+	// doubles with each unanswered send.
 	for k := p.queues[atLeader].first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next
@@ -434,9 +432,7 @@ func (p *partition) expire(ctx actors.Context) {
 		}
 		unanswered := c.sends - c.fetches - c.refusals
 		// A pop may have been sent many times while it waited behind others.
-		isDue := c.ticket != nil || c.sentAt+a.config.Resend<<min(max(unanswered-1, 0), 10) <= a.now
-		if isDue || (!hasResent && !c.isLong()) {
-			hasResent = true
+		if c.ticket != nil || c.sentAt+a.config.Resend<<min(max(unanswered-1, 0), 10) <= a.now {
 			a.note(markResent)
 			p.flow.stalled = p.flow.stalled || c.isLongWrite()
 			p.retry(c)

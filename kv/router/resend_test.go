@@ -1,7 +1,6 @@
 package router
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -27,28 +26,5 @@ func TestRequestIsResentSoonAfterManyRefusals(t *testing.T) {
 	}
 	if c.Err != nil {
 		t.Errorf("the write ended with %v", c.Err)
-	}
-}
-
-// The leader answers every search, but loses all writes.
-func TestOneShortRequestAtATimeIsResentWithoutBackoff(t *testing.T) {
-	for _, c := range []struct{ calls, least, most int }{{1, 10, 16}, {100, 400, 600}} {
-		s := newHarness(t, ActorConfig{Timeout: time.Minute})
-		for i := range c.calls {
-			s.submit(put(fmt.Sprint("k", i)))
-		}
-		copies := 0
-		for end := s.Time + 15*time.Second; s.Time < end; s.pass(tick) {
-			for _, q := range s.requests() {
-				if q.Read {
-					s.apply(q)
-				} else {
-					copies++
-				}
-			}
-		}
-		if copies < c.least || copies > c.most {
-			t.Errorf("%d writes were sent %d times, want %d to %d", c.calls, copies, c.least, c.most)
-		}
 	}
 }
