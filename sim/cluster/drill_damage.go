@@ -20,10 +20,24 @@ import (
 )
 
 // compareUntil has the partition compared again and again, beside writes, until a condition holds.
-func (d *drill) compareUntil(done func() bool) bool {
+func (d *drill) compareUntil(done func() bool) bool { return d.compareBeside(d.write, done) }
+
+// writeUnderLoss is [drill.write] on a network that loses messages. Like an application, it repeats a write that has timed out.
+func (d *drill) writeUnderLoss() {
+	q := d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")})
+	d.submit(d.run.clients[0], q)
+	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
+	if q.done && d.run.excuses(exempt.LossyDrill, outcomeUnknown(&q.Call)) {
+		d.write()
+	} else {
+		d.await(q)
+	}
+}
+
+func (d *drill) compareBeside(write func(), done func() bool) bool {
 	return d.run.eventually(2*healLimit, func() bool {
 		d.run.requestComparison(d.partition, ^raft.Index(0))
-		d.write()
+		write()
 		d.sleep(electionTimeout)
 		return done()
 	})
@@ -56,7 +70,7 @@ func (d *drill) damageMemory() {
 		c := d.replicaOn(n).Comparison
 		return c.Differs && c.Stage >= message.Compared
 	}
-	found := d.compareUntil(func() bool {
+	found := d.compareBeside(d.writeUnderLoss, func() bool {
 		isReportedOrGone := len(d.damaged(voters)) == 0 || isReported(victim)
 		return d.stopped(victim) || (isReportedOrGone && r.excuses(exempt.CopiedWitness, damage.installs > 0))
 	})

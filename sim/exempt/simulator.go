@@ -452,6 +452,12 @@ var (
 			"unknown, and the drill sends it again as a new write. Each of the two writes may push its job once.",
 		Manual: "guarantees.md#what-errors-mean",
 	})
+	LossyDrill = simulator(Row{
+		Name: "lossy-drill", Checks: "progress",
+		Reason: "While the drill of damaged memory loses a tenth of all messages, a write may time out, because its router doubles the " +
+			"wait before each resend. The next write must succeed.",
+		Manual: "guarantees.md#availability",
+	})
 	SampledDrill = simulator(Row{
 		Name: "sampled-drill", Checks: Drills,
 		Reason: "To save time, the outage of the directory group and the report of a cut link run in a quarter of the plans, and the " +
