@@ -173,8 +173,12 @@ func TestUploadFillsAFarLinkWithoutALongQueue(t *testing.T) {
 			s.pass(replies[0].due - s.Time)
 			s.apply(replies[0].request)
 		}
-		took, limit := s.Time-began, pieces*pieceTime*5/4+3*time.Second
-		if c.Err != nil || took > limit || (longestQueue > queueTime*3/4 && link.earlierRoundTrip == roundTrip) {
+		took, limit := s.Time-began, pieces*pieceTime*5/4+2*time.Second
+		knowsDistance := link.earlierRoundTrip == roundTrip // otherwise only the window limits the queue
+		if !knowsDistance {
+			limit += roundTrip // the first pieces discover that the leader is far
+		}
+		if c.Err != nil || took > limit || (longestQueue > queueTime*3/4 && knowsDistance) {
 			t.Errorf("at %v per piece, the upload took %v of %v, made writes wait for %v, and ended with %v", pieceTime, took, limit, longestQueue, c.Err)
 		}
 	}
