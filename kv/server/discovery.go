@@ -162,9 +162,12 @@ func (d *discovery) watch(ctx context.Context, monitor *admin.Monitor) {
 
 // patrol looks for a running copy of the removed initial member and sends it the map, until ctx ends.
 func (d *discovery) patrol(ctx context.Context) {
+	m := d.config.stored
 	for ; ctx.Err() == nil; sleep(ctx, patrolInterval) {
+		previous := m
 		d.mu.Lock()
-		m, addresses := d.current, slices.Clone(d.config.seeds)
+		m = d.current
+		addresses := slices.Clone(d.config.seeds)
 		if d.founderAddress != "" && !slices.Contains(addresses, d.founderAddress) {
 			addresses = append(addresses, d.founderAddress)
 		}
@@ -174,10 +177,20 @@ func (d *discovery) patrol(ctx context.Context) {
 		}
 		for _, a := range probeSeeds(ctx, addresses, d.config.security.peers).nodes {
 			if a.Cluster == d.config.network() && m.WasRemoved(ring.NodeID(a.Node)) {
-				d.config.log.Warn("a removed node is running on an old copy of its data: telling it to exit", "node", a.Node, "address", a.Address)
-				_, _ = askDiscovery(ctx, a, d.config.security.peers, directory.Command{Kind: directory.Announce, Map: m}) // the next patrol retries
+				d.dismiss(ctx, a, m, previous)
 			}
 		}
+	}
+}
+
+// dismiss sends the map m to a node that it has removed. A node that has just been removed runs for a moment longer. The
+// warning therefore requires that the previous patrol knew of the removal, and that the node does not.
+func (d *discovery) dismiss(ctx context.Context, a tcp.Answer, m, previous ring.Map) {
+	id := ring.NodeID(a.Node)
+	// The node may exit before it answers. If the request is lost, the next patrol repeats it.
+	answer, _ := askDiscovery(ctx, a, d.config.security.peers, directory.Command{Kind: directory.Announce, Map: m})
+	if previous.WasRemoved(id) && !answer.WasRemoved(id) && ctx.Err() == nil {
+		d.config.log.Warn("a removed node is running on an old copy of its data: telling it to exit", "node", a.Node, "address", a.Address)
 	}
 }
 

@@ -34,6 +34,6 @@ func TestEarlyCopyOfInitialMember(t *testing.T) {
 	second.serve("--join", first.address).ask("ready", "ready", "--wait", "1m")
 	first.dir = copies[1]
 	first.serve().fails("was removed")
-	second.stop()
+	second.says("old copy of its data").stop()
 	first.serve().fails("was removed")
 }
