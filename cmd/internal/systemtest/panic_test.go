@@ -19,11 +19,12 @@ import (
 )
 
 // buildWithBugs builds a binary whose stores panic after they have stored the value "boom". They store a
-// wrong value in place of any argument of their process.
+// wrong value in place of any argument of their process. A dry run does not panic, because a round of plain writes has one only
+// while disk space is short.
 func buildWithBugs(t *testing.T) string {
 	t.Helper()
 	const function = "func (s *Store) put(o *Op, old *table.Record) Result {\n"
-	const bug = `defer func() { if string(o.Value) == "boom" { panic("planted") } }()
+	const bug = `defer func() { if string(o.Value) == "boom" && !s.dry { panic("planted") } }()
 		for _, arg := range os.Args { if string(o.Value) == arg { wrong := *o; wrong.Value, o = []byte("wrong"), &wrong } }` + "\n"
 	original, _ := filepath.Abs("../../../kv/store/operation.go")
 	source, err := os.ReadFile(original)
