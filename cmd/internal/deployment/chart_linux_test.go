@@ -20,6 +20,9 @@ const (
 	upgrade = "helm upgrade db ./chart --wait --reuse-values"
 	service = "db-nodes.default.svc"
 
+	// The default strategy of Helm 4 sometimes misses a deletion or returns before it: https://github.com/helm/helm/issues/31766.
+	uninstall = "helm uninstall --wait=legacy --cascade foreground"
+
 	awaitRoller = "kubectl rollout status deployment/db-roller --timeout 5m"
 	password    = "only-for-applications"
 	readSecret  = "kubectl get secret db -o jsonpath={.data.secret} | base64 -d"
@@ -94,7 +97,7 @@ func (o operator) play(t *testing.T, steps []step) {
 		return
 	}
 	o.run(`set -e
-		helm list --short | xargs -r helm uninstall --wait --cascade foreground
+		helm list --short | xargs -r ` + uninstall + `
 		kubectl delete deployments,statefulsets,cronjobs,jobs,pdb --all --cascade=foreground
 		kubectl delete pvc,configmaps,roles,rolebindings,limitranges --all
 		kubectl delete secrets --field-selector metadata.name!=tls,metadata.name!=redis
@@ -189,14 +192,14 @@ func (o operator) enlarge() {
 
 func (o operator) reinstall() {
 	secret := o.run(readSecret)
-	o.run("helm uninstall db --wait --cascade foreground && kubectl get pvc db-backups")
+	o.run(uninstall + " db && kubectl get pvc db-backups")
 	o.run(install)
 	o.expect("the secret", o.run(readSecret), secret)
 	o.expect("the value", o.exec("db-2", "get greeting"), "hello")
 }
 
 func (o operator) loseVolumes() {
-	o.run("helm uninstall db --wait --cascade foreground && kubectl delete pvc data-db-{0,1,2}")
+	o.run(uninstall + " db && kubectl delete pvc data-db-{0,1,2}")
 	check(os.Remove("logs/db-0"))
 	o.refuse(install+" --timeout 20s", "db-0", "delete the ConfigMap db-created")
 	if out, err := o.try("db-0", "status --timeout 2s"); err == nil {

@@ -86,7 +86,7 @@ func (o operator) upgradeReleasedParent() {
 	o.expect("the StatefulSets", o.run("kubectl get statefulsets -o name"), "statefulset.apps/db\n")
 
 	// The chart now cannot see the StatefulSet, as under Argo CD.
-	o.run("helm uninstall db --wait --cascade foreground")
+	o.run(uninstall + " db")
 	o.refuse("helm install db ./parent --wait", "db-understudy-check", "Set fullnameOverride=db to keep it")
 	o.run("helm uninstall db && helm install db ./parent --wait --set understudy.fullnameOverride=db")
 	o.expect("the value", o.exec("db-2", "get greeting"), "hello")
