@@ -313,6 +313,10 @@ const (
 	SetLibraries
 	// ImportLibraries does the same for a move of keys: see [ImportLibrariesOp].
 	ImportLibraries
+
+	// Follow returns as Value the next page of the keys with a prefix, for a mirror: see [FollowOp] and package follow. It is the only
+	// operation of a read, and needs [LimitsLevel].
+	Follow
 )
 
 // A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,

@@ -132,6 +132,8 @@ var kindRows = [1 << 8]kindRow{
 	GetLibraries:    {"get-libraries", FidelityLevel, settingOnly, dataOp | readOnly},
 	SetLibraries:    {"set-libraries", FidelityLevel, allKeys, roundOp},
 	ImportLibraries: {"import-libraries", FidelityLevel, noKeys, moveOp | carriesKeys},
+
+	Follow: {"follow", LimitsLevel, allKeys, noArgs | readOnly | notLogged},
 }
 
 // is reports whether k has one of the flags.

@@ -230,6 +230,8 @@ func (s *Store) runOne(o *Op) Result {
 	switch o.Kind {
 	case Scan:
 		return s.scan(o)
+	case Follow:
+		return Result{Code: Failed}
 	case RandomKey:
 		return s.randomKey()
 	case Clear:

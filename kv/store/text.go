@@ -55,7 +55,7 @@ func name(names []string, i uint8) string {
 func (o Op) String() string {
 	var b strings.Builder
 	b.WriteString(o.Kind.String())
-	if o.Kind == Scan || (o.Kind != Do && !o.IsScript() && !o.Keyless()) {
+	if o.Kind == Scan || o.Kind == Follow || (o.Kind != Do && !o.IsScript() && !o.Keyless()) {
 		b.WriteString(" " + cut(o.Key))
 	}
 	switch o.Kind {

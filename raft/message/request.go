@@ -64,6 +64,9 @@ type Request struct {
 	Archived raft.Index
 	// ByUser is set by a node for a client that has logged in as a user. Such a client may not keep others waiting.
 	ByUser bool
+	// Notify, unless zero, belongs to the linearizable query of a mirror. If the page is quiet, the leader later sends one
+	// [Changed] with this ID, when there is more to read.
+	Notify uint64
 }
 
 // AppendTo appends the encoding of q to b.
@@ -84,6 +87,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 32, uint64(q.Close))
 	b = field.AppendNumber(b, 35, uint64(q.ReplyBytes))
 	b = field.AppendBool(b, 96, q.ByUser)
+	b = field.AppendNumber(b, 97, q.Notify)
 	b = appendRef(b, 50, q.Target)
 	return q.Wait.appendTo(appendRef(b, 6, q.Client))
 }
@@ -129,6 +133,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Archived = raft.Index(d.Uint())
 		case 96:
 			q.ByUser = d.Bool()
+		case 97:
+			q.Notify = d.Uint()
 		case 31:
 			q.AtFollower = d.Bool()
 		case 32:
@@ -295,6 +301,8 @@ const (
 	Log
 	// Denied: the client's user may not send this request, and this copy had no effect. Body is the text of a Redis error.
 	Denied
+	// Changed: a mirror has more to read, or should look for another leader. The response's ID is a [Request.Notify].
+	Changed
 )
 
 // String names the outcome.
@@ -322,6 +330,8 @@ func (o Outcome) String() string {
 		return "Log"
 	case Denied:
 		return "Denied"
+	case Changed:
+		return "Changed"
 	}
 	return fmt.Sprintf("Outcome(%d)", uint8(o))
 }

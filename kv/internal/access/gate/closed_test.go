@@ -73,7 +73,7 @@ func TestEveryKindIsClassified(t *testing.T) {
 		closed: `swap load-script flush-scripts find-script open-epoch decide step try export import order-messages reserve-time
 			export-range import-keys set-layout measure-range export-piece keep-piece set-notifications set-eviction get-eviction
 			set-redelivery get-redelivery confirm-pops export-removals import-removals change-libraries get-libraries set-libraries
-			import-libraries`,
+			import-libraries follow`,
 	}
 	b := newBench(t, "+@all ~* &*")
 	for _, o := range validOps() {
@@ -145,7 +145,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 
 	checkFields(t, classification{
 		open:   "ID Read Seen Body Relay Wait PieceBytes ReplyBytes Download Offset Reached Close ByUser",
-		closed: "Client AtFollower LogFrom SnapshotFrom Archived Target", // Target is open only on a detour
+		closed: "Client AtFollower LogFrom SnapshotFrom Archived Notify Target", // Target is open only on a detour
 	}, []message.Request{
 		requestFor(put("k")), requestFor(store.Op{Kind: store.Get}), {Read: true}, {Download: 1}, {Wait: &message.Wait{Step: message.Leave}},
 	}, passRequest)
