@@ -1,0 +1,183 @@
+// Package mirror keeps a client's copy of the keys with a prefix. Each partition's keys are a state of that partition's store,
+// so a session may read them under the same conditions as at a replica. docs/internals/mirrors.md explains the design.
+//
+// [Copy.Update] takes the pages that the leaders send, [Copy.Read] answers sessions, and a [Watcher] collects the changes. The
+// package sends no message and takes no lock: kv/router does both.
+package mirror
+
+import (
+	"math"
+	"slices"
+	"time"
+
+	"github.com/understudy-kv/understudy/kv/internal/data/compact"
+	"github.com/understudy-kv/understudy/kv/internal/mirror/follow"
+	"github.com/understudy-kv/understudy/ring"
+)
+
+// A Copy holds the keys with a prefix. Its methods that only read may run at the same time.
+type Copy struct {
+	prefix string
+	keys   map[string]*state
+	newest uint64 // the highest state.since so far
+
+	layout     ring.Layout // the newest of any page
+	followed   []int       // the partitions that may hold the prefix under that layout
+	parts      []*part     // by partition; nil unless it is followed
+	loadLayout uint64      // the number of the newest layout under which a partition's first load has ended
+	inTransit  []string    // keys that have left their partition, and that no other partition may have reported yet
+
+	recent   []recentState // the states that have an earlier state, the oldest first
+	watchers []*Watcher
+
+	bytes       int // of keys
+	stagedBytes int // of all part.staged
+}
+
+// A state is what a key holds from one stamp on.
+type state struct {
+	text     string
+	deadline int64
+	since    uint64
+	until    uint64 // zero for the key's newest state, which holds as far as its partition is closed
+	earlier  *state // or nil: see earlier.go
+
+	load      uint32 // the last part.load that has confirmed it
+	partition int16  // which has reported it, or noPartition
+	content   follow.Content
+}
+
+// noPartition marks a key that is in transit.
+const noPartition = -1
+
+// A part is what the copy knows about one partition, apart from its keys.
+type part struct {
+	number int
+	keys   int // how many states of Copy.keys name this partition
+
+	closed      uint64        // no write up to this stamp is missing; zero until the first load is complete
+	absentSince uint64        // the state.since of the partition's keys that the copy lacks
+	layout      uint64        // the number of the partition's layout
+	askedAt     time.Duration // no write is missing that was acknowledged before this time
+	time        int64         // the [follow.Page.Time] that the leader had at askedAt or later
+
+	staged  map[string]*state // nil unless pages wait for a complete page
+	load    uint32            // counts the loads
+	loading bool
+}
+
+// New returns an empty copy. The layout must be committed, and may be outdated.
+func New(prefix string, l ring.Layout) *Copy {
+	c := &Copy{prefix: prefix, keys: map[string]*state{}}
+	c.adoptLayout(l)
+	return c
+}
+
+// Partitions returns the partitions whose pages the copy needs, in ascending order. The result must not be changed.
+func (c *Copy) Partitions() []int { return c.followed }
+
+// Layout returns the newest layout that the copy has seen.
+func (c *Copy) Layout() ring.Layout { return c.layout }
+
+// IsLoaded reports whether the copy has every key. A key that has left a partition before its load is missing until the key's new
+// partition has caught up with that load.
+func (c *Copy) IsLoaded() bool {
+	return !slices.ContainsFunc(c.followed, func(p int) bool { return c.parts[p].closed == 0 || c.parts[p].layout < c.loadLayout })
+}
+
+// isCurrent reports whether the copy has a state of a partition under the newest layout.
+func (c *Copy) isCurrent(p *part) bool { return p.closed != 0 && p.layout == c.layout.Number }
+
+// Newest returns the highest position that a session can reach by reading the copy.
+func (c *Copy) Newest() uint64 { return c.newest }
+
+// Closed returns the stamp up to which the copy has every write of a partition.
+func (c *Copy) Closed(partition int) uint64 { return c.parts[partition].closed }
+
+// Reaches reports whether some partition is closed up to a stamp.
+func (c *Copy) Reaches(stamp uint64) bool {
+	return slices.ContainsFunc(c.followed, func(p int) bool { return c.parts[p].closed >= stamp })
+}
+
+// CompleteUntil returns a time such that the copy has every write that was acknowledged before it.
+func (c *Copy) CompleteUntil() time.Duration {
+	oldest := time.Duration(math.MaxInt64)
+	for _, p := range c.followed {
+		oldest = min(oldest, c.parts[p].askedAt)
+	}
+	return oldest
+}
+
+// Bytes returns the memory of the keys, or of the pages that wait to replace them if that is more.
+func (c *Copy) Bytes() int { return max(c.bytes, c.stagedBytes) }
+
+// keyBytes is about what a key needs beside its name and its value.
+const keyBytes = 128
+
+func (s *state) bytes(key string) int { return keyBytes + len(key) + len(s.text) }
+
+// ownerOf returns the part that holds a key under the newest layout.
+func (c *Copy) ownerOf(key string) *part { return c.parts[c.layout.Locate(compact.BytesOf(key))] }
+
+// adoptLayout makes the copy follow the partitions of a newer layout.
+func (c *Copy) adoptLayout(l ring.Layout) {
+	c.forgetEarlier() // a removed key's state names a partition that may no longer hold the key
+	var completeUntil time.Duration
+	if c.followed != nil {
+		completeUntil = c.CompleteUntil()
+	}
+	before := c.parts
+	c.layout, c.followed, c.parts = l, holders(c.prefix, l), make([]*part, l.Span())
+	for _, p := range c.followed {
+		if p < len(before) && before[p] != nil {
+			c.parts[p], before[p] = before[p], nil
+		} else {
+			c.parts[p] = &part{number: p, askedAt: completeUntil}
+		}
+	}
+	for _, left := range before {
+		if left == nil {
+			continue
+		}
+		c.takeStaged(left)
+		for _, key := range c.keysOf(left, func(*state) bool { return true }) {
+			c.markInTransit(left, key)
+		}
+	}
+}
+
+// keysOf returns the chosen keys of a part, in no particular order.
+func (c *Copy) keysOf(p *part, chosen func(*state) bool) (keys []string) {
+	if p.keys == 0 {
+		return nil
+	}
+	for key, s := range c.keys { // any order: the callers treat each key by itself
+		if int(s.partition) == p.number && chosen(s) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// holders returns the partitions that may hold keys with a prefix, in ascending order.
+func holders(prefix string, l ring.Layout) []int {
+	partitions := holdersUnder(prefix, l.Count, l.Rules)
+	if l.Changing() {
+		partitions = append(partitions, holdersUnder(prefix, l.Next, l.NextRules)...)
+	}
+	slices.Sort(partitions)
+	return slices.Compact(partitions)
+}
+
+func holdersUnder(prefix string, count int, rules ring.Rules) (partitions []int) {
+	if rule, matches := rules.Match([]byte(prefix)); matches {
+		return []int{ring.Partition(rule.Slot, count)}
+	}
+	if ring.HasTag([]byte(prefix)) { // no rule is longer than this prefix and overlaps it, because rules have no tags
+		return []int{ring.Partition(ring.Slot([]byte(prefix)), count)}
+	}
+	for p := range count {
+		partitions = append(partitions, p)
+	}
+	return partitions
+}

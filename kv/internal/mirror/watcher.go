@@ -1,0 +1,124 @@
+package mirror
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/understudy-kv/understudy/kv/internal/mirror/follow"
+)
+
+// A Change says what a key holds now.
+type Change struct {
+	Key string
+	// Value is the key's string, unless Deleted or TooLong is set.
+	Value string
+	// Deleted says that the key no longer holds a string.
+	Deleted bool
+	// Expired says that the key was deleted, and that its TTL has run out.
+	Expired bool
+	// TooLong says that the string is longer than a mirror holds.
+	TooLong bool
+}
+
+// A Watcher collects the keys whose values differ from what its owner has taken. It keeps no values in between, so a slow owner
+// causes no backlog.
+type Watcher struct {
+	changed func()
+	pending map[string]pendingKey // nil until the owner has taken all keys
+}
+
+// A pendingKey is a key whose value the owner of a watcher lacks.
+type pendingKey struct {
+	taken   *state // what the owner has seen, or nil
+	expired bool
+}
+
+// Watch returns a watcher, which calls changed whenever it gets something to take after it had nothing.
+func (c *Copy) Watch(changed func()) *Watcher {
+	w := &Watcher{changed: changed}
+	c.watchers = append(c.watchers, w)
+	return w
+}
+
+// Unwatch ends a watcher.
+func (c *Copy) Unwatch(w *Watcher) {
+	c.watchers = slices.DeleteFunc(c.watchers, func(other *Watcher) bool { return other == w })
+}
+
+// WakeWatchers calls the function of every watcher.
+func (c *Copy) WakeWatchers() {
+	for _, w := range c.watchers {
+		w.changed()
+	}
+}
+
+// Take returns all strings at its first call, and then what has changed since the last call. The caller has to [Sort] the changes.
+// From then on, no session reads an older value than they have.
+func (c *Copy) Take(w *Watcher) (changes []Change) {
+	if w.pending == nil {
+		for key, s := range c.keys { // any order: see Sort
+			if s.isString() {
+				changes = append(changes, s.change(key))
+			}
+		}
+	}
+	for key, pending := range w.pending { // any order: see Sort
+		change := c.keys[key].change(key)
+		change.Expired = pending.expired
+		changes = append(changes, change)
+	}
+	if len(changes) > 0 || w.pending == nil {
+		w.pending = map[string]pendingKey{}
+		c.forgetEarlier()
+	}
+	return changes
+}
+
+// Sort orders changes by key. It is separate from [Copy.Take], so that no reader has to wait for it.
+func Sort(changes []Change) {
+	slices.SortFunc(changes, func(a, b Change) int { return strings.Compare(a.Key, b.Key) })
+}
+
+// note records that a key's state s replaces old, which may be nil, at a [follow.Page.Time].
+func (w *Watcher) note(key string, old, s *state, time int64) {
+	if w.pending == nil || looksSame(old, s) {
+		return
+	}
+	pending, isPending := w.pending[key]
+	if !isPending {
+		pending.taken = old
+	}
+	if looksSame(pending.taken, s) {
+		delete(w.pending, key)
+		return
+	}
+	pending.expired = s.content == follow.Absent && old.deadline != 0 && old.deadline < time
+	w.pending[key] = pending
+	if !isPending && len(w.pending) == 1 {
+		w.changed()
+	}
+}
+
+// isString accepts nil.
+func (s *state) isString() bool {
+	return s != nil && (s.content == follow.String || s.content == follow.LongString)
+}
+
+// looksSame reports whether two states, which may be nil, are the same to a watcher.
+func looksSame(a, b *state) bool {
+	switch {
+	case !a.isString() || !b.isString():
+		return a.isString() == b.isString()
+	case a.content == follow.LongString:
+		return b.content == follow.LongString && a.since == b.since
+	}
+	return b.content == follow.String && a.text == b.text
+}
+
+// change accepts nil.
+func (s *state) change(key string) Change {
+	if !s.isString() {
+		return Change{Key: key, Deleted: true}
+	}
+	return Change{Key: key, Value: s.text, TooLong: s.content == follow.LongString}
+}
