@@ -215,6 +215,7 @@ type Actor struct {
 	inquiries       list[*Inquiry]
 	adminCalls      list[*AdminCall]
 	waiters         list[*waiter]
+	mirrors         list[*Mirror]
 	waiting         waitingLoad
 	service         serviceState
 	masterEpochs    masterEpochs
@@ -276,6 +277,12 @@ func (a *Actor) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		a.grantMemory(m)
 	case division:
 		a.divideReads(m)
+	case OpenMirror:
+		a.openMirror(m.Mirror)
+	case CloseMirror:
+		a.closeMirror(m.Mirror, m.Err)
+	case *MirrorRead:
+		a.submitMirrorRead(m)
 	case Unblock:
 		a.unblock(m.Call)
 	case Cancel:
@@ -372,6 +379,7 @@ func (a *Actor) Flush(ctx actors.Context) {
 	a.timers.advance(ctx, a.now)
 	a.refreshMap(ctx)
 	a.verifyTokens(ctx)
+	a.startMirrors()
 	a.askForCounts(ctx)
 	a.startRuns()
 	a.writes.decide(a)
@@ -426,6 +434,10 @@ func (a *Actor) start(ctx actors.Context) {
 
 func (a *Actor) shut(ctx actors.Context, m Shut) {
 	a.closed = true
+	for a.mirrors.first != nil {
+		m := a.mirrors.first.value
+		m.end(m.newError(Unavailable, ErrClosed))
+	}
 	for a.waiters.first != nil {
 		a.waiters.first.value.cancel(ErrClosed)
 	}

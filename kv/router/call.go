@@ -110,6 +110,7 @@ type Call struct {
 	ticket   *ticket      // set if the call is the pop of a waiter
 	prepared *preparation // set if the call is long
 	client   *Client      // set by [Client.Submit]
+	noticeID uint64       // the [message.Request.Notify] of a mirror's read
 	attempts attemptCount
 	// changedAt is the [store.Reply.ChangedAt] that has come with Results, or zero.
 	changedAt uint64

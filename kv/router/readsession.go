@@ -40,12 +40,19 @@ type Session struct {
 // NewSession returns a session that has seen nothing, unless c.After says otherwise.
 func NewSession(c SessionConfig) *Session {
 	s := &Session{config: c}
-	if c.MaxStaleness < 0 {
-		s.err = errNegativeStaleness
-	} else if c.After != "" {
-		s.claim, s.err = parseToken(c.After)
-	}
+	s.claim, s.err = c.parse()
 	return s
+}
+
+// parse returns the token of a valid configuration, which is zero if there is none.
+func (c *SessionConfig) parse() (token, error) {
+	switch {
+	case c.MaxStaleness < 0:
+		return token{}, errNegativeStaleness
+	case c.After == "":
+		return token{}, nil
+	}
+	return parseToken(c.After)
 }
 
 // Position returns the highest stamp that the session has written or read.

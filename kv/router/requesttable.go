@@ -21,6 +21,7 @@ type requestEntry struct {
 	admin      *AdminCall
 	ticket     *ticket
 	renewal    *partition
+	poller     *poller // awaits notices
 }
 
 // The lowest indexBits bits of an ID are the index of its entry. The other bits are the generation of that entry.

@@ -39,6 +39,8 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 		entry.ticket.handleResponse(from, r)
 	case entry.renewal != nil:
 		entry.renewal.handleRenewal(from, r)
+	case entry.poller != nil:
+		entry.poller.handleNotice()
 	case r.Place != 0:
 		turnDown(ctx, detour.RouteOf(peer, &r), r.ID)
 	default:

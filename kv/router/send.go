@@ -129,7 +129,7 @@ func (p *partition) send(ctx actors.Context, c *Call) {
 	if !ok {
 		return
 	}
-	q.Relay = p.relayed
+	q.Relay, q.Notify = p.relayed, c.noticeID
 	if q.Read && c.Session != nil {
 		q.Close = c.Session.Position()
 	}

@@ -43,6 +43,9 @@ func (g *guarded[T]) store(value T) {
 	g.value = value
 }
 
+// A readWriteLock lets other goroutines read what an [Actor] changes in place.
+type readWriteLock struct{ sync.RWMutex }
+
 // A floor is what pooled sessions have to see in one partition.
 type floor struct {
 	// stamp is at least the stamp of the newest write that the router has acknowledged.

@@ -33,7 +33,7 @@ var deterministic = []string{
 
 // shells are the files of those packages that may use goroutines, locks and
 // clocks, because they wrap a deterministic actor for callers who do.
-var shells = []string{"kv/router/client.go", "kv/router/network.go", "kv/router/run.go", "kv/router/watermark.go",
+var shells = []string{"kv/router/client.go", "kv/router/mirror_client.go", "kv/router/network.go", "kv/router/run.go", "kv/router/watermark.go",
 	"kv/pubsub/announced.go",
 	"kv/backup/write.go", "kv/backup/file.go", "kv/backup/file_linux.go", "kv/archive/directory.go", "kv/archive/follow.go",
 	"sim/campaign/runner.go", "sim/shrink/runner.go"}
