@@ -13,6 +13,9 @@ import (
 
 // Exists reports whether a key exists.
 func (c *Client) Exists(ctx context.Context, key string) (bool, error) {
+	if v, answered := c.getMirrored(ctx, "EXISTS", key); answered {
+		return v.Found, nil
+	}
 	r, err := c.oneAs(ctx, "EXISTS", c.as("exists", store.Op{Kind: store.Exists, Key: []byte(key)}))
 	return r.Number == 1, err
 }

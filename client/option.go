@@ -16,6 +16,7 @@ type Option struct {
 	words []string // its Redis arguments
 	value string
 	ttl   time.Duration
+	bytes int
 	err   error
 }
 
@@ -82,6 +83,16 @@ func ExcludeMin() Option { return Option{name: "ExcludeMin"} }
 
 // ExcludeMax leaves the upper bound out of a range of scores.
 func ExcludeMax() Option { return Option{name: "ExcludeMax"} }
+
+// MaxMemory limits the memory of a [Mirror]. Each key counts with its name, its value and 128 bytes. The default is 256 MiB. A
+// mirror that has missed many changes briefly holds both the old and the new values.
+func MaxMemory(bytes int) Option {
+	o := Option{name: "MaxMemory", bytes: bytes}
+	if bytes <= 0 {
+		o.err = fmt.Errorf("the memory limit is %d bytes; it must be positive", bytes)
+	}
+	return o
+}
 
 type options []Option
 

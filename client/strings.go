@@ -41,6 +41,12 @@ func (b *Batch) Put(key string, value []byte) *Status {
 
 // Get returns the value of a key as bytes. For a value above 64 MiB, the error wraps [ErrLong].
 func (c *Client) Get(ctx context.Context, key string) (value []byte, found bool, err error) {
+	if v, answered := c.getMirrored(ctx, "GET", key); answered {
+		if !v.Found {
+			return nil, false, nil
+		}
+		return []byte(v.Text), true, nil
+	}
 	r, err := c.oneAs(ctx, "GET", store.Op{Kind: store.Get, Key: []byte(key)})
 	return r.Value, err == nil && r.Code == store.OK, err
 }
@@ -52,6 +58,9 @@ func (b *Batch) Get(key string) *Optional[[]byte] {
 
 // GetString returns the value of a key as a string.
 func (c *Client) GetString(ctx context.Context, key string) (value string, found bool, err error) {
+	if v, answered := c.getMirrored(ctx, "GET", key); answered {
+		return v.Text, v.Found, nil
+	}
 	return c.NewBatch().GetString(key).run(ctx)
 }
 
@@ -82,6 +91,9 @@ func (b *Batch) GetDel(key string) *Optional[string] {
 
 // MGet returns the values of those keys that hold a string, as they were at one moment.
 func (c *Client) MGet(ctx context.Context, keys ...string) (map[string]string, error) {
+	if values, answered := c.mgetMirrored(ctx, keys); answered {
+		return values, nil
+	}
 	return c.NewBatch().MGet(keys...).run(ctx)
 }
 

@@ -12,16 +12,17 @@ import (
 // is not a command, and neither is background work such as the renewal of a lock.
 type Trace struct {
 	// Name is the Redis command in capitals, such as "SET" for [Client.Put], or "COMMAND" if there is no such command.
-	// Other methods have the names ADMIN, BATCH, DO, DOWNLOAD, LOCK, SCAN, STATUS, SUBMIT, SYNC, TRANSACTION, TRYLOCK,
-	// UNLOCK, UPLOAD, WATCH and WATCHKEYS. A name never contains a key or a value.
+	// Other methods have the names ADMIN, BATCH, DO, DOWNLOAD, LOCK, MIRROR, SCAN, STATUS, SUBMIT, SYNC, TRANSACTION,
+	// TRYLOCK, UNLOCK, UPLOAD, WATCH and WATCHKEYS. A name never contains a key or a value.
 	Name string
 	// Start is when the command began.
 	Start time.Time
 	// Duration is how long it took, with all attempts and waits.
 	Duration time.Duration
-	// Attempts is how often the command was sent, so it is 1 without retries and 0 if nothing was sent. If the command
-	// has several requests, the request with the most attempts counts. Each restart of a transaction after a conflict,
-	// or of [Client.Lock], adds one. ADMIN, STATUS and changes of subscriptions do not count attempts, and report 0.
+	// Attempts is how often the command was sent, so it is 1 without retries and 0 if nothing was sent, as for a read that
+	// a [Mirror] has answered. If the command has several requests, the request with the most attempts counts. Each restart of a
+	// transaction after a conflict, or of [Client.Lock], adds one. ADMIN, MIRROR, STATUS and changes of subscriptions do not count
+	// attempts, and report 0.
 	Attempts int
 	// Err is the error that the method returns. Its text may contain keys and values, but the Code of an [*Error]
 	// does not.
