@@ -3,7 +3,6 @@ package client
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"sync"
@@ -63,7 +62,8 @@ type Lock struct {
 // once. Below feature level 19, there is no order.
 //
 // The option [TTL] sets how long the lock stays blocked after its holder has crashed. The default is 15 seconds, and
-// the minimum is 100 ms. A holder keeps the lock through an outage of almost half the TTL.
+// the minimum is 100 ms. A holder keeps the lock through an outage of almost half the TTL. The option [LockValue] shows
+// others who holds the lock.
 //
 // After an error the caller does not hold the lock, and may simply try again.
 func (c *Client) Lock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
@@ -109,11 +109,12 @@ func (c *Client) TryLock(ctx context.Context, key string, opts ...Option) (*Lock
 
 // tryLock makes one attempt. With queue, the attempt waits for its turn if the cluster supports that.
 func (c *Client) tryLock(ctx context.Context, holder Client, key string, opts []Option, queue bool) (*Lock, error) {
-	if err := options(opts).check("TTL"); err != nil {
+	if err := options(opts).check("TTL", "LockValue"); err != nil {
 		return nil, lockError(key, Invalid, err)
 	}
 	holder.linearizable = true // a replica may not know yet that the lock is lost
-	l := &Lock{client: &holder, name: key, owner: []byte("lock:" + rand.Text()), ttl: defaultLockTTL}
+	carried, _ := options(opts).find("LockValue")
+	l := &Lock{client: &holder, name: key, owner: newLockOwner(carried.value), ttl: defaultLockTTL}
 	if o, given := options(opts).find("TTL"); given {
 		l.ttl = o.ttl
 	}

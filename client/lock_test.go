@@ -3,6 +3,7 @@ package client_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -29,6 +30,61 @@ func TestLockExcludesOthers(t *testing.T) {
 	}
 	if err := second.Unlock(ctx); err != nil || must(c.Exists(ctx, "lock")) {
 		t.Errorf("Unlock: %v", err)
+	}
+}
+
+func TestLockCarriesAValue(t *testing.T) {
+	c, ctx := connect(), soon(t)
+	const key = "{carrier}lock"
+	for _, value := range []string{"", "10.0.0.7:80", ":\x00\xff", strings.Repeat("v", 4096)} {
+		first := must(c.TryLock(ctx, key, client.LockValue(value)))
+		stored, _, _ := c.Get(ctx, key)
+		if got, isLock := client.ParseLock(string(stored)); got != value || !isLock {
+			t.Errorf("%q was parsed as %q, %v", stored, got, isLock)
+		}
+		if _, err := c.TryLock(ctx, key, client.LockValue(value)); !errors.Is(err, client.ErrLocked) {
+			t.Errorf("TryLock with the holder's value: %v", err)
+		}
+		must(c.Delete(ctx, key))
+		second := must(c.Lock(ctx, key, client.LockValue(value)))
+		write := func(tx *client.Batch) error {
+			tx.Set("{carrier}data", "1")
+			return nil
+		}
+		if err := errors.Join(second.Transaction(ctx, write), second.Err()); err != nil {
+			t.Errorf("the holder's transaction: %v", err)
+		}
+		if err := first.Transaction(ctx, write); !errors.Is(err, client.ErrLockLost) {
+			t.Errorf("the transaction of an earlier holder with the same value: %v", err)
+		}
+		if err := first.Unlock(ctx); !errors.Is(err, client.ErrLockLost) || !must(c.Exists(ctx, key)) {
+			t.Errorf("Unlock by an earlier holder with the same value: %v", err)
+		}
+		if err := second.Unlock(ctx); err != nil || must(c.Exists(ctx, key)) {
+			t.Errorf("Unlock: %v", err)
+		}
+	}
+	if _, err := c.Lock(ctx, key, client.LockValue(strings.Repeat("v", 4097))); !errors.Is(err, client.ErrInvalid) {
+		t.Errorf("Lock with a long value: %v", err)
+	}
+}
+
+func TestParseLock(t *testing.T) {
+	const id = "ABCDEFGHIJKLMNOPQRSTUV2347"
+	for _, row := range []struct {
+		stored, value string
+		isLock        bool
+	}{
+		{"lock:" + id, "", true}, // as release 75285d0 writes it
+		{"lock:" + id + ":a:b", "a:b", true},
+		{"", "", false},
+		{id + ":a", "", false},
+		{"lock:SHORT:a", "", false},
+		{"lock:" + strings.ToLower(id) + ":a", "", false},
+	} {
+		if value, isLock := client.ParseLock(row.stored); value != row.value || isLock != row.isLock {
+			t.Errorf("%q was parsed as %q, %v", row.stored, value, isLock)
+		}
 	}
 }
 

@@ -92,7 +92,7 @@ func depositTwice(t *testing.T, deposit func(ctx context.Context, db *client.Cli
 
 func mustLock(t *testing.T, db *client.Client, ttl time.Duration) *client.Lock {
 	t.Helper()
-	lock, err := db.Lock(t.Context(), "{t}lock", client.TTL(ttl))
+	lock, err := db.Lock(t.Context(), "{t}lock", client.TTL(ttl), client.LockValue("holder"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,11 @@ type lockQueue struct {
 // join starts a waiter, and returns when it has had time to reach the leader.
 func (q *lockQueue) join(ctx context.Context, db *client.Client, id int) {
 	q.Go(func() {
-		lock, err := db.Lock(ctx, "{t}lock")
+		var opts []client.Option
+		if id%2 == 1 { // waiters with and without a value share the queue
+			opts = append(opts, client.LockValue(fmt.Sprint("waiter ", id)))
+		}
+		lock, err := db.Lock(ctx, "{t}lock", opts...)
 		if err != nil {
 			return
 		}
