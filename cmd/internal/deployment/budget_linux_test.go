@@ -13,7 +13,8 @@ import (
 
 // installSmall installs volumes that are too small for the memory, under a LimitRange that refuses the default resources.
 func (o operator) installSmall() {
-	write("limits.yaml", `{apiVersion: v1, kind: LimitRange, metadata: {name: limits},
+	write("limits.yaml", `---
+{apiVersion: v1, kind: LimitRange, metadata: {name: limits},
   spec: {limits: [{type: Container, min: {cpu: 100m, memory: 64Mi}, default: {cpu: 300m}, maxLimitRequestRatio: {cpu: 10}}]}}`)
 	o.run("kubectl create -f limits.yaml")
 	o.expectWarning(o.run(install + ",storage=2Gi,backup.enabled=true,archive.enabled=true,cpuLimit=2,helpers.cpu=100m,helpers.memory=128Mi"))
@@ -45,7 +46,8 @@ func (o operator) evictDuringUpdate() {
 	}))
 	defer hook.Close()
 	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: hook.Certificate().Raw})
-	write("hook.yaml", fmt.Sprintf(`{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: drain},
+	write("hook.yaml", fmt.Sprintf(`---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: drain},
   webhooks: [{name: drain.example.com, admissionReviewVersions: [v1], sideEffects: None, clientConfig: {url: %q, caBundle: %s},
     matchConditions: [{name: roller, expression: "request.userInfo.username.endsWith(':db-roller')"}],
     rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE, DELETE], resources: [pods, pods/eviction]}]}]}`,
