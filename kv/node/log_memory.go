@@ -18,6 +18,8 @@ type logShares struct {
 	data int
 	// inflight is [budget.Peers.Entries], and replies is [budget.Peers.Replies].
 	inflight, replies int
+	// mirrors is [budget.Peers.Mirrors].
+	mirrors int
 	// backlog is [budget.Work.Backlog].
 	backlog int
 }
@@ -30,7 +32,7 @@ func (c *Config) logShares() logShares {
 	}
 	return logShares{
 		Logs: budget.DivideLogs(shares.Logs), data: int(shares.Data), backlog: backlog,
-		inflight: peers.Entries, replies: c.Scale.Bytes(peers.Replies),
+		inflight: peers.Entries, replies: c.Scale.Bytes(peers.Replies), mirrors: peers.Mirrors,
 	}
 }
 
@@ -52,6 +54,7 @@ type logMemory struct {
 	full           peer.LogLimits // only the flags are set
 	archiveBytes   int            // the last result of [Node.archiveMemory], or zero without an archive
 	growth         growthMeter
+	mirrored       int // the number of replicas that report [peer.LogMemory.Mirrored]
 }
 
 func (n *Node) startLogMemory(ctx actors.Context) {
@@ -79,7 +82,7 @@ func (n *Node) logLimits(stateBytes int) peer.LogLimits {
 	limits := m.full
 	limits.Cached, limits.Trailing = m.shares.Cached/replicas, m.shares.Trailing/replicas
 	limits.Pending, limits.Waiting = m.shares.Pending, m.shares.Waiting
-	limits.Replies = m.shares.replies
+	limits.Replies, limits.Mirrors = m.shares.replies, m.shares.mirrors/replicas
 	const mostStepBytes = 1 << 20 // keeps the metrics accurate
 	limits.Step = min(max(m.shares.Pending/4/replicas, 1), mostStepBytes)
 	// All replicas may take snapshots at once, so each gets a part in proportion to its state.
@@ -96,6 +99,7 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 		return
 	}
 	m, p := &n.logMemory, &n.peers[i]
+	mirrored := m.mirrored
 	m.count(p.logMemory, -1)
 	m.count(report, 1)
 	p.logMemory = report
@@ -105,7 +109,7 @@ func (n *Node) logMemoryChanged(ctx actors.Context, report peer.LogMemory) {
 	m.full.PendingFull = isFull(before.PendingFull, m.sum.Pending, m.shares.Pending)
 	m.full.WaitingFull = isFull(before.WaitingFull, m.sum.Waiting, m.shares.Waiting)
 	m.full.ReceivedFull = isFull(before.ReceivedFull, m.sum.Received, 2*m.shares.Pending)
-	if m.full == before {
+	if m.full == before && m.mirrored == mirrored {
 		n.sendLogLimits(ctx, p)
 	} else {
 		for i := range n.peers {
@@ -134,6 +138,9 @@ func (m *logMemory) count(r peer.LogMemory, sign int) {
 	m.sum.Replaceable += sign * r.Replaceable
 	m.sum.Backlog += sign * r.Backlog
 	m.sum.State += sign * r.State
+	if r.Mirrored {
+		m.mirrored += sign
+	}
 }
 
 // sendLogLimits sends a replica its limits, unless they differ little from the last ones.
@@ -143,6 +150,9 @@ func (n *Node) sendLogLimits(ctx actors.Context, p *hostedPeer) {
 		limits.Capture = old
 	}
 	limits.Archive = n.archiveLimits(p)
+	if p.logMemory.Mirrored {
+		limits.Mirrors = n.logMemory.shares.mirrors / n.logMemory.mirrored
+	}
 	if limits != p.logLimits {
 		p.logLimits = limits
 		ctx.Send(p.ref, limits)

@@ -299,6 +299,27 @@ func (m *machine) Report(query string, now time.Duration) string {
 	return m.store.ReportPrefixes(query, now)
 }
 
+// QuietPrefix implements [peer.Mirrored].
+func (m *machine) QuietPrefix() (prefix, user uint64) { return m.store.QuietPrefix() }
+
+// TakeChangedPrefixes implements [peer.Mirrored].
+func (m *machine) TakeChangedPrefixes() []uint64 { return m.store.TakeChangedPrefixes() }
+
+// LimitMirrors implements [peer.Mirrored].
+func (m *machine) LimitMirrors(bytes int) { m.store.LimitMirrors(bytes) }
+
+// SweepMirrors implements [peer.Mirrored].
+func (m *machine) SweepMirrors() { m.store.SweepMirrors() }
+
+// DropMirrors implements [peer.Mirrored].
+func (m *machine) DropMirrors() { m.store.DropMirrors() }
+
+// Mirrors implements [peer.Mirrored].
+func (m *machine) Mirrors() message.Mirrors {
+	prefixes, bytes, loads := m.store.Mirrors()
+	return message.Mirrors{Prefixes: uint64(prefixes), Bytes: uint64(bytes), Loads: loads}
+}
+
 // IsStep implements [peer.Locking].
 func (m *machine) IsStep(command []byte) (step, release bool) { return store.IsStep(command) }
 

@@ -12,6 +12,7 @@ func (s *Store) countCalls(ops []Op) {
 			return
 		case Begin, Require: // they only frame and guard other operations
 		case Size: // INFO and backups ask for it in an idle cluster too
+		case Follow: // so do mirrors
 		case Export, Import: // a command across partitions reads or writes a key here
 			s.calls++
 		default:

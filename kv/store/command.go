@@ -315,7 +315,7 @@ const (
 	ImportLibraries
 
 	// Follow returns as Value the next page of the keys with a prefix, for a mirror: see [FollowOp] and package follow. It is the only
-	// operation of a read, and needs [LimitsLevel].
+	// operation of a read, and needs [LimitsLevel]. It is [OutOfMemory] if the store cannot follow another prefix.
 	Follow
 )
 
@@ -393,7 +393,7 @@ func (o *Op) Batchable() bool {
 // Quick reports whether the work of o does not depend on the size of a collection.
 func (o *Op) Quick() bool {
 	if o.Kind != Do {
-		return !o.IsScript()
+		return !o.IsScript() && o.Kind != Follow
 	}
 	c := redis.Lookup(o.Args)
 	return c.Is(redis.Fast|redis.Short) && !c.Is(redis.Typed) // a typed command is a Do only with very many keys

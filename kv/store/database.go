@@ -156,6 +156,7 @@ func (k *keyspace) replaceTable(db uint8, t *table.Table) {
 	k.mustWrite()
 	k.setTable(db, t)
 	k.noteChange(Flushed, "", 0)
+	k.listReplacement(db)
 	if k.observeAll != nil && !k.dry {
 		k.observeAll()
 	}

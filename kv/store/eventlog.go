@@ -120,8 +120,10 @@ func (k *keyspace) noteChange(kind EventKind, key string, writer uint64) {
 func (k *keyspace) noteChanged(c *change) {
 	if c.table != nil {
 		k.noteChange(Flushed, "", 0)
+		k.listReplacement(c.db)
 	} else if !isUnconfirmedTable(c.db) {
 		k.noteChange(KeyChanged, c.was.Key, c.writer)
+		k.listChange(c.db, &c.was)
 	}
 }
 

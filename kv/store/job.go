@@ -43,7 +43,7 @@ func (s *Store) StartApply(stamp uint64, command []byte) *Job {
 // StartRead returns the job that does what [Store.ReadAt] does, or nil if the query is not large. Until the job
 // has ended, the store must not be changed. It may answer other queries.
 func (s *Store) StartRead(query []byte, now uint64) *Job {
-	if !isLarge(query) {
+	if !isLarge(query) || isFollow(query) { // a page is short, and a view cannot keep its list
 		return nil
 	}
 	s.reads++

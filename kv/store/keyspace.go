@@ -31,6 +31,7 @@ type keyspace struct {
 	redelivery redeliveryState
 	flushes    flushLog
 	libraries  functions.Set
+	mirrors    mirrorState
 
 	observer   func(key string)
 	observeAll func()
@@ -138,6 +139,7 @@ func (k *keyspace) writable(key []byte, old *table.Record) *table.Record {
 		k.changes = field.Push(k.changes, change{was: *old, db: k.db, writer: k.writer}, k.pacer)
 	}
 	k.noteChange(KeyChanged, old.Key, k.writer)
+	k.listChange(k.db, old)
 	old.Version = k.stamp
 	return old
 }
@@ -197,6 +199,7 @@ func (k *keyspace) remove(r *table.Record) {
 	k.observe(r.Key)
 	k.noteRemoval(change{was: *r, db: k.db, removed: true, writer: k.writer})
 	k.noteChange(KeyChanged, r.Key, k.writer)
+	k.listChange(k.db, r)
 	k.records.Delete([]byte(r.Key))
 }
 

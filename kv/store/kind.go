@@ -133,7 +133,7 @@ var kindRows = [1 << 8]kindRow{
 	SetLibraries:    {"set-libraries", FidelityLevel, allKeys, roundOp},
 	ImportLibraries: {"import-libraries", FidelityLevel, noKeys, moveOp | carriesKeys},
 
-	Follow: {"follow", LimitsLevel, allKeys, noArgs | readOnly | notLogged},
+	Follow: {"follow", LimitsLevel, noKeys, noArgs | readOnly | notLogged}, // Store.follow decides which locks it waits for
 }
 
 // is reports whether k has one of the flags.

@@ -27,6 +27,9 @@ type modelGroup struct {
 	busy    *Store
 	capture *modelCapture // the snapshot of busy that is in progress, or nil
 
+	mirrors   []*modelMirror
+	steppedAt uint64 // the stamp of the last step that was not refused
+
 	loans []loan
 	oracle
 }
@@ -56,6 +59,7 @@ func newModelGroup(r *modelRun) *modelGroup {
 	g.plain.SetScale(r.scale)
 	g.busy.SetScale(r.scale)
 	g.state = all(g.reference.Snapshot(), 1<<20)
+	g.addMirrors()
 	return g
 }
 
@@ -119,6 +123,7 @@ func (g *modelGroup) commit(e modelEntry) Reply {
 	g.compareEvents("busy", g.busy, events)
 	g.compareStates(g.OneIn(3))
 	g.checkLoans()
+	g.followEntry(before, e)
 	g.checkEntry(before, e, reply, events)
 	if len(g.log)%3 == 0 {
 		g.checkComparable(before)

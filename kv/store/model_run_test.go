@@ -21,11 +21,12 @@ var (
 	modelSeeds = flag.Uint64("model-seeds", 0, "number of seeds of TestModel; 0 selects the default")
 )
 
-// TestModel runs random logs on two partitions without a cluster. It has three kinds of checks:
+// TestModel runs random logs on two partitions without a cluster. It has four kinds of checks:
 //
 //   - Replicas with different histories must agree: see [modelGroup].
 //   - An entry must have the effects that its reply reports, and no others: see [oracle].
 //   - The basic operations must match a naive implementation: see [plainValue].
+//   - Mirrors must equal the store after each complete page: see [modelMirror].
 func TestModel(t *testing.T) {
 	seeds, reached := uint64(264), map[string]int{}
 	if testing.Short() {
@@ -46,6 +47,7 @@ func TestModel(t *testing.T) {
 func checkModelCoverage(t *testing.T, reached map[string]int) {
 	wanted := strings.Fields(`duplicate eviction sweep locked misplaced fenced forgotten stale-serial over-ceiling
 		aborted too-large out-of-memory disk-full internal missing-script elsewhere`)
+	wanted = append(wanted, "locked page", "incomplete page", "page beside a round", "exact unchanged-until")
 	for _, k := range declaredKinds(t) {
 		wanted = append(wanted, "kind "+k.String())
 	}

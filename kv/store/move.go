@@ -172,7 +172,7 @@ func MovedKeys(encoded []byte) iter.Seq[MovedKey] {
 	}
 }
 
-// importKeys runs an [ImportKeys]. A move is not a write, so it keeps the versions and records no change.
+// importKeys runs an [ImportKeys]. A move is not a write, so it keeps the versions and records no event.
 func (s *Store) importKeys(o *Op) Result {
 	for m := range MovedKeys(o.imported(s.pacer)) {
 		s.pace(stepsPerOperation)
@@ -196,6 +196,7 @@ func (s *Store) importKeys(o *Op) Result {
 		if s.undoable {
 			s.changes = field.Push(s.changes, change{was: *r, db: m.DB}, s.pacer)
 		}
+		s.listChange(m.DB, r)
 		r.Version = min(max(m.Version, 1), s.stamp)
 		s.records.Update(r, v, expires)
 	}
@@ -234,10 +235,13 @@ func (s *Store) setLayout(o *Op) Result {
 	if s.level >= LimitsLevel {
 		s.scripts.lastTime = max(s.scripts.lastTime, o.copiedLastTime())
 	}
-	for _, t := range &s.tables {
+	for db, t := range &s.tables {
 		if t != nil {
-			s.dropForeign(t, o.KeyRange())
+			s.dropForeign(uint8(db), o.KeyRange())
 		}
+	}
+	if s.mirrors.lists != nil {
+		s.mirrors.lists.WakeAll()
 	}
 	s.advanceTallies()
 	if s.events.recording {
@@ -267,7 +271,8 @@ func (s *Store) AdoptLayout(l ring.Layout) {
 }
 
 // dropForeign removes the keys of a range that the store no longer owns.
-func (s *Store) dropForeign(t *table.Table, keys KeyRange) {
+func (s *Store) dropForeign(db uint8, keys KeyRange) {
+	t := s.tables[db]
 	var foreign [][]byte
 	t.AscendPositions(keys.From, func(position string, r *table.Record) bool {
 		if !keys.holdsPosition(position) {
@@ -276,6 +281,7 @@ func (s *Store) dropForeign(t *table.Table, keys KeyRange) {
 		s.pace(4)
 		if key := compact.BytesOf(r.Key); !s.place.owns(key) {
 			foreign = append(foreign, key)
+			s.listChange(db, r)
 		}
 		return true
 	})

@@ -231,7 +231,7 @@ func (s *Store) runOne(o *Op) Result {
 	case Scan:
 		return s.scan(o)
 	case Follow:
-		return Result{Code: Failed}
+		return s.follow(o)
 	case RandomKey:
 		return s.randomKey()
 	case Clear:

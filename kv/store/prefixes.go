@@ -21,7 +21,7 @@ type prefixStats struct {
 func (s *Store) sample(o *Op, inTransaction bool) {
 	sampler := &s.prefixes.sampler
 	switch {
-	case inTransaction:
+	case inTransaction, o.Kind == Follow:
 	case !relatesKeys(o):
 		sampler.Discard()
 		if o.Kind == Do && len(o.Args) > 1 {

@@ -83,6 +83,8 @@ func (o *Op) keepUserFields() bool {
 	case Scan:
 		kept.Key, kept.End, kept.Match, kept.Type = o.Key, o.End, o.Match, o.Type
 		kept.Limit, kept.Cursor, kept.WithValues = o.Limit, o.Cursor, o.WithValues
+	case Follow:
+		kept.Key, kept.Value = o.Key, o.Value
 	case Clear:
 		kept.OnlyDB = o.OnlyDB
 	case withheld:
@@ -119,6 +121,8 @@ func (o *Op) check(rules acl.Rules, name []byte, p pacer) acl.Denial {
 			return acl.Denial{Reason: acl.Key, Object: string(o.Key)}
 		}
 		return acl.Denial{}
+	case o.Kind == Follow:
+		return rules.CheckPrefix(rowOf("get"), string(o.Key))
 	case o.Kind == Begin && len(name) == 0, o.Kind == withheld, o.Kind == GetNotifications, o.Kind == Piece, o.Kind == Join:
 		return acl.Denial{}
 	}

@@ -72,6 +72,7 @@ func (s *Store) step(c *Command) {
 	}
 	s.runDryWithinLimit(c.Ops[1:], h)
 	p.pending = s.encodeWrites(c)
+	s.listStep(c.Ops[1:])
 }
 
 // Settle runs the pending step if it is the committed one, as its release would. It is for a copy of a store that will

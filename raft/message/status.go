@@ -41,6 +41,15 @@ type Status struct {
 	// CommitWait is how long a leader's first uncommitted entry has waited, or zero. For a leader that has not committed yet, it
 	// counts from the loss of the last leader that did.
 	CommitWait time.Duration
+	Mirrors    Mirrors
+}
+
+// Mirrors describes what a leader keeps for the mirrors that follow it.
+type Mirrors struct {
+	// Prefixes counts the prefixes whose changes it lists. Bytes is the memory of these lists and of the mirrors that wait for a notice.
+	Prefixes, Bytes uint64
+	// Loads counts how often a mirror has begun to read all its keys, since the state machine was loaded.
+	Loads uint64
 }
 
 // Locks describes the locks that cross-partition transactions hold in a replica.
@@ -152,6 +161,9 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 122, s.Work)
 	b = field.AppendNumber(b, 123, uint64(s.CommitWait))
 	b = field.AppendNumber(b, 130, s.Summary.LibraryBytes)
+	b = field.AppendNumber(b, 140, s.Mirrors.Prefixes)
+	b = field.AppendNumber(b, 141, s.Mirrors.Bytes)
+	b = field.AppendNumber(b, 142, s.Mirrors.Loads)
 	b = field.AppendNumber(b, 41, uint64(s.Raft.LastTerm))
 	b = field.AppendNumber(b, 40, uint64(s.Raft.LeaderCommit))
 	return field.AppendNumber(b, 27, s.SessionReads.Redirected)
@@ -259,6 +271,12 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.CommitWait = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 130:
 			s.Summary.LibraryBytes = d.Uint()
+		case 140:
+			s.Mirrors.Prefixes = d.Uint()
+		case 141:
+			s.Mirrors.Bytes = d.Uint()
+		case 142:
+			s.Mirrors.Loads = d.Uint()
 		case 91:
 			s.Report = d.Text(MaxReportBytes)
 		case 90:

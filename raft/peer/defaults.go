@@ -5,6 +5,7 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/message"
 )
 
 // Defaults implements the parts of a [Store] for which doing nothing is correct. A state machine may embed it, and override
@@ -97,6 +98,15 @@ func (Defaults) ChooseVictims(int) []byte                            { return ni
 func (Defaults) TakeReads() []byte                                   { return nil }
 func (Defaults) AddReads([]byte)                                     {}
 func (Defaults) AddsData([]byte) bool                                { return false }
+
+// Mirrored: no prefix is followed.
+
+func (Defaults) QuietPrefix() (prefix, user uint64) { return 0, 0 }
+func (Defaults) TakeChangedPrefixes() []uint64      { return nil }
+func (Defaults) LimitMirrors(int)                   {}
+func (Defaults) SweepMirrors()                      {}
+func (Defaults) DropMirrors()                       {}
+func (Defaults) Mirrors() message.Mirrors           { return message.Mirrors{} }
 
 // Comparing: no comparison ever begins.
 

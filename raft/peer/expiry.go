@@ -21,7 +21,7 @@ const (
 	// expiryLag is how long an expired item stays if no read asks for it. Any entry deletes expired items, so a busy
 	// group needs no ticks, and an idle group needs at most one tick in this time.
 	expiryLag = time.Second
-	// followedExpiryLag replaces it while subscribers, tracking clients or the waiters of a lock may wait for an item to expire.
+	// followedExpiryLag replaces it while subscribers, tracking clients, mirrors or the waiters of a lock may wait for an item to expire.
 	followedExpiryLag = 100 * time.Millisecond
 	// longestExpiryWait is the longest time until a leader notices that its wall clock was changed.
 	longestExpiryWait = time.Minute
@@ -63,7 +63,7 @@ func (p *Peer) expiryDue() time.Duration {
 	}
 	wait := time.Duration(min(m.Due(), raft.MaxStamp)) - time.Duration(p.replica.TimeOfDay())
 	lag := expiryLag
-	if p.feed.demand.Followed || (p.waitlist != nil && p.waitlist.AwaitsVacancy()) {
+	if p.feed.demand.Followed || p.mirrors != nil || (p.waitlist != nil && p.waitlist.AwaitsVacancy()) {
 		lag = followedExpiryLag
 	}
 	return max(now+min(wait, longestExpiryWait)+lag, p.expiry.pauseUntil)

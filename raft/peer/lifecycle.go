@@ -71,6 +71,7 @@ func (p *Peer) shutDown(ctx actors.Context, why string) {
 	p.restore, p.downloads, p.readers.dropped = restore{}, nil, nil
 	p.input, p.archive = raft.Input{}, archiveState{}
 	p.closeWaitlist(ctx)
+	p.closeMirrors(ctx)
 	p.abandonWaiting(ctx)
 	p.failPending(ctx)
 	p.releaseWork(ctx)

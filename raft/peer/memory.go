@@ -24,6 +24,8 @@ type LogLimits struct {
 	Capture int
 	// Replies limits the long replies to reads that are on their way to one node.
 	Replies int
+	// Mirrors limits the lists and the registrations of mirrors.
+	Mirrors int
 	// Step is how much a part of [LogMemory] must change before the peer sends a report.
 	Step int
 	// Archive limits the entries that stay after a snapshot, because the archive lacks them.
@@ -58,6 +60,8 @@ type LogMemory struct {
 	// State is the memory of the state machine, which Total does not include. It is at least the length of a snapshot,
 	// which also holds what no memory limit counts, such as the pieces of long commands.
 	State int
+	// Mirrored says that the replica needs its share of [LogLimits.Mirrors].
+	Mirrored bool
 }
 
 // A Preserving [Capture] keeps old parts of the state in memory while the state machine changes them.
@@ -224,7 +228,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 	if m.limits.Step == 0 {
 		return
 	}
-	now := LogMemory{Group: p.config.Group, State: m.reported.State}
+	now := LogMemory{Group: p.config.Group, State: m.reported.State, Mirrored: p.mirrors != nil}
 	if p.running() {
 		now.Pending, now.Waiting = m.log.Undelivered, p.waiting.queues[logMemoryGate].remoteBytes+p.parkedBytes()
 		now.Long, now.Unsynced = m.log.Long, p.status.Durable < p.status.Last
@@ -240,6 +244,7 @@ func (p *Peer) reportLogMemory(ctx actors.Context) {
 	old := &m.reported
 	moved := func(a, b int) bool { return max(a-b, b-a) >= m.limits.Step }
 	partMoved := moved(now.Pending, old.Pending) || moved(now.Waiting, old.Waiting) || moved(now.Received, old.Received)
+	partMoved = partMoved || now.Mirrored != old.Mirrored
 	if !partMoved && !moved(now.Total, old.Total) && !moved(now.Replaceable, old.Replaceable) && !moved(now.Backlog, old.Backlog) {
 		return
 	}

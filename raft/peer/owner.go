@@ -90,7 +90,7 @@ func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 		s.SessionReads, s.Locks = p.sessions.counts, p.locks.status(now)
 		s.Waits = p.waiting.meter.Read(now)
 		s.Calls, s.CallRate = p.calls.read(p.machine.Calls(), now)
-		s.Work = p.machine.Work()
+		s.Work, s.Mirrors = p.machine.Work(), p.mirrorStatus()
 		s.Raft.Delivered, s.Summary.Scope = p.applied, p.eviction.scope
 	}
 	switch {

@@ -48,6 +48,7 @@ type Peer struct {
 	waitlist  *waitlist.List // nil unless the replica leads and has received a blocking command
 	held      heldReplies
 	downloads Downloads
+	mirrors   *mirrorTable // nil unless the replica leads and mirrors follow it
 
 	notices     noticeState
 	slowReplies SlowReplies
@@ -120,6 +121,7 @@ func (p *Peer) setMachine(m StateMachine) {
 	p.machine, p.backlog.entries = asStore(m), nil
 	p.features = featuresOf(m)
 	p.calls.counted = p.machine.Calls()
+	p.limitMirrors()
 	_, p.dropped = m.(*droppedState)
 	p.input.WithTime = nil
 	if p.features.expiring {
@@ -190,6 +192,7 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case LogLimits:
 		p.memory.limits = m
+		p.limitMirrors()
 		return
 	case DiskLimits, SpaceAnswer, snapshot.RemovalsDone:
 		p.receiveSpace(ctx, m)

@@ -18,6 +18,7 @@ type read struct {
 	query        []byte
 	atFollower   bool       // see [message.Request.AtFollower]
 	replyBytes   int        // see [message.Request.ReplyBytes]
+	notify       uint64     // see [message.Request.Notify]
 	reached      raft.Stamp // the session's position, or zero
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
@@ -142,7 +143,7 @@ func (p *Peer) receiveRead(ctx actors.Context, q *message.Request, c client) {
 		return
 	}
 	p.reads.lastNumber++
-	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower, replyBytes: q.ReplyBytes}
+	r := &read{number: p.reads.lastNumber, client: c, query: q.Body, atFollower: q.AtFollower, replyBytes: q.ReplyBytes, notify: q.Notify}
 	if p.features.sequential {
 		r.reached, r.linearizable = max(q.Reached, q.Close), q.Reached == 0
 	}
@@ -320,6 +321,9 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 			ctx.Mark(markFollowerRead)
 		}
 		p.answerRead(ctx, r, response)
+		if r.notify != 0 {
+			p.registerMirror(ctx, r)
+		}
 	case r.inSession() && p.leadingTerm() == 0:
 		// Only the leader can propose a tick, and it learns of a release sooner.
 		p.redirectSessionRead(ctx, r)

@@ -41,6 +41,7 @@ type Store interface {
 	Evicting
 	Comparing
 	CallCounter
+	Mirrored
 	Extensible
 }
 
@@ -102,6 +103,7 @@ type completedMachine struct {
 	Evicting
 	Comparing
 	CallCounter
+	Mirrored
 	Extensible
 }
 

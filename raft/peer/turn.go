@@ -187,12 +187,14 @@ func (p *Peer) maintain(ctx actors.Context, out *raft.Output) (deadline time.Dur
 func (p *Peer) endTurn(ctx actors.Context, more bool, deadline time.Duration) {
 	p.scheduleTurn(ctx, more)
 	waitersDue := p.callWaiters(ctx)
+	mirrorsDue := p.serveMirrors(ctx)
 	readersDue := p.readers.expire(p.input.Now)
 	p.tellJournal(ctx) // again, because limitMemory and the readers may have changed which entries are needed
 	noticeDue := min(p.notifyClients(ctx), p.slowReplies.deadline())
 	p.reportLogMemory(ctx)
 	p.meterWaits(p.input.Now)
-	p.timer.set(ctx, min(deadline, waitersDue, readersDue, noticeDue, p.replica.Deadline(), p.linkDeadline(), p.downloads.deadline()))
+	deadline = min(deadline, waitersDue, mirrorsDue, readersDue, noticeDue)
+	p.timer.set(ctx, min(deadline, p.replica.Deadline(), p.linkDeadline(), p.downloads.deadline()))
 }
 
 // resetInput empties the input for the next turn. Fields that describe a lasting state are kept, and slices keep their

@@ -67,6 +67,7 @@ var divisions = []struct {
 			reason:  "the queues outgrow the windows only while several receivers have stopped reading",
 		},
 		{part: "Incoming", excessMiB: 4, reason: "only Go clients use it, and their commands leave the share for Redis clients free"},
+		{part: "Mirrors", excessMiB: 16, reason: "only Go clients have mirrors, and they leave the share for Redis clients free"},
 		{part: "Connections", excessMiB: 16, reason: "only hundreds of Go clients fill it, and they leave the share for Redis clients free"},
 	}},
 }

@@ -15,6 +15,7 @@ type Peers struct {
 	Queues      int // 16: all queues of the transport, which then drops messages
 	Incoming    int // 4: the long requests that Go clients are sending
 	Connections int // 16: the buffers and goroutines of Go clients' connections
+	Mirrors     int // 16: the lists of changed keys for mirrors, and the mirrors that wait for a notice
 }
 
 // DividePeers returns the parts of the peers' share of a budget.
@@ -32,5 +33,6 @@ func DividePeers(total int64) Peers {
 		Queues:      share,
 		Incoming:    share / 4,
 		Connections: share,
+		Mirrors:     share,
 	}
 }

@@ -69,11 +69,11 @@ func validOps() (ops []store.Op) {
 func TestEveryKindIsClassified(t *testing.T) {
 	kinds := classification{
 		open: `get exists length size scan put delete add append range overwrite put-expiring do begin require clear random-key
-			withheld piece join eval eval-read-only get-notifications`,
+			withheld piece join eval eval-read-only get-notifications follow`,
 		closed: `swap load-script flush-scripts find-script open-epoch decide step try export import order-messages reserve-time
 			export-range import-keys set-layout measure-range export-piece keep-piece set-notifications set-eviction get-eviction
 			set-redelivery get-redelivery confirm-pops export-removals import-removals change-libraries get-libraries set-libraries
-			import-libraries follow`,
+			import-libraries`,
 	}
 	b := newBench(t, "+@all ~* &*")
 	for _, o := range validOps() {
@@ -144,10 +144,11 @@ func TestEveryFieldIsClassified(t *testing.T) {
 	}
 
 	checkFields(t, classification{
-		open:   "ID Read Seen Body Relay Wait PieceBytes ReplyBytes Download Offset Reached Close ByUser",
-		closed: "Client AtFollower LogFrom SnapshotFrom Archived Notify Target", // Target is open only on a detour
+		open:   "ID Read Seen Body Relay Wait PieceBytes ReplyBytes Download Offset Reached Close ByUser Notify",
+		closed: "Client AtFollower LogFrom SnapshotFrom Archived Target", // Target is open only on a detour
 	}, []message.Request{
 		requestFor(put("k")), requestFor(store.Op{Kind: store.Get}), {Read: true}, {Download: 1}, {Wait: &message.Wait{Step: message.Leave}},
+		requestFor(store.FollowOp(0, "k", nil)),
 	}, passRequest)
 
 	checkFields(t, classification{open: "Step Waiter Keys Type Conditions Place Rank Waiters"}, []message.Wait{

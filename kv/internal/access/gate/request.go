@@ -93,6 +93,7 @@ func (c *Conn) rebuild(from actors.Ref, receiver string, q, rebuilt *message.Req
 	}
 	if q.Read {
 		rebuilt.Read, rebuilt.ReplyBytes, rebuilt.Reached, rebuilt.Close = true, q.ReplyBytes, q.Reached, q.Close
+		rebuilt.Notify = q.Notify
 	}
 	if !q.Read || receiver == wire.CoordinatorName { // replicas ignore it in reads, which then need not wait for its check
 		rebuilt.Seen = q.Seen
@@ -128,6 +129,11 @@ func (c *Conn) rebuildBody(from actors.Ref, receiver string, body []byte, rebuil
 	c.after = command.After
 	if !g.isPlausible(max(rebuilt.Seen, rebuilt.Reached, rebuilt.Close)) {
 		return &message.Response{Outcome: message.Overloaded, Body: []byte(message.Ahead)}
+	}
+	if len(command.Ops) == 1 && command.Ops[0].Kind == store.Follow {
+		command.Ops[0].SetFollower(c.hash(0))
+	} else {
+		rebuilt.Notify = 0
 	}
 	if !rebuilt.Read {
 		command.Session.ID, command.Quota = c.sessionID(command.Session.ID), c.view.replyQuota()
