@@ -27,7 +27,7 @@ var deterministic = []string{
 	"kv/readiness", "kv/redis", "kv/reply", "kv/router", "kv/scope", "kv/store", "kv/wire",
 	"kv/internal/access/...", "kv/internal/data/...", "kv/internal/placement/...", "kv/internal/scripting/...",
 	"kv/internal/budget", "kv/internal/coordinator", "kv/internal/detour", "kv/internal/feed", "kv/internal/level", "kv/internal/space",
-	"kv/internal/mirror/follow", "kv/internal/published", "kv/internal/waitable",
+	"kv/internal/mirror/...", "kv/internal/published", "kv/internal/waitable",
 	"sim", "sim/campaign", "sim/check", "sim/cluster", "sim/disk", "sim/network", "sim/plan", "sim/report", "sim/shrink",
 }
 
