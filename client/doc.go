@@ -44,7 +44,8 @@
 // connection or a change of leader, the client retries until the context's deadline, or for [Config.Timeout] if there
 // is none. The cluster recognizes retries, so a write that returns no error took effect exactly once.
 //
-// [Client.Session] trades linearizable reads for sequentially consistent reads, which any replica can answer.
+// [Client.Session] trades linearizable reads for sequentially consistent reads, which any replica can answer. With
+// [Client.Mirror], they read a prefix from the program's own memory, and the program can watch those keys change.
 //
 // # Errors
 //

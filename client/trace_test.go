@@ -120,7 +120,7 @@ func TestHookSeesEveryMethodOnce(t *testing.T) {
 					continue
 				}
 				got := traces[0]
-				uncounted := got.Name == "ADMIN" || got.Name == "STATUS" || strings.HasSuffix(got.Name, "SUBSCRIBE")
+				uncounted := got.Name == "ADMIN" || got.Name == "MIRROR" || got.Name == "STATUS" || strings.HasSuffix(got.Name, "SUBSCRIBE")
 				sendsNothing := ctx == canceled && m.Name != "Unlock"
 				switch {
 				case r.ctx != ctx, got.Err != err, got.Start.IsZero(), got.Name == "", strings.Contains(got.Name, "PRIVATE"):

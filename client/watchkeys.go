@@ -33,8 +33,7 @@ type KeyWatcher struct {
 const notificationsCheckInterval = 5 * time.Second
 
 // WatchKeys returns a watcher of the keys in the client's database that match a glob pattern, such as "session:*". The
-// context limits only the start. The caller must close the watcher. To keep a copy of the keys, read them after WatchKeys has
-// returned, and start over whenever the watcher ends.
+// context limits only the start. The caller must close the watcher. To keep a copy of some strings, use [Client.Mirror] instead.
 //
 // The cluster's setting notify-keyspace-events must have the letter K and the wanted classes of events. Otherwise the
 // error matches [ErrNotificationsOff]. If they are turned off later, the watcher ends with that error within seconds.
