@@ -77,6 +77,7 @@ var (
 	errTooMany           = errors.New("too many calls or bytes are pending")
 	errTooManyWaiters    = errors.New("too many blocking commands are waiting")
 	errTooManyKeys       = fmt.Errorf("a blocking command can wait for at most %d keys", maxWaiterKeys)
+	errTooManyPrefixes   = errors.New("the partition's leader has no memory for another mirrored prefix")
 	errLongKey           = fmt.Errorf("a key above %d bytes needs feature level %d: %w", level.ShortKeyBytes, store.LimitsLevel, ErrNotUpgraded)
 	errLeaderOverloaded  = errors.New("the partition's leader is overloaded")
 	errExpired           = errors.New("the client's session expired")

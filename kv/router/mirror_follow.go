@@ -209,6 +209,10 @@ func (f *poller) finish(c *Call, askedAt time.Duration) {
 		f.handleFailure(c.Err.(*Error))
 		return
 	}
+	if c.Results[0].Code == store.OutOfMemory {
+		f.handleFailure(m.newError(Overloaded, errTooManyPrefixes))
+		return
+	}
 	page, err := follow.DecodePage(c.Results[0].Value)
 	if err != nil {
 		m.end(m.newError(Invalid, err))
