@@ -34,7 +34,7 @@ ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
 frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
-.PHONY: cross-check helm systemd manual pictures everyday queues growth placement latency help build release dev test check foreground background fmt vet static unit long schemas tracing interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-client bench-etcd bench-memory chart
+.PHONY: cross-check helm systemd manual pictures everyday queues growth placement latency help build release dev test check foreground background fmt vet static unit long schemas tracing interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-client bench-etcd bench-mirrors bench-rivals bench-memory chart
 
 ##@ Build and run
 
@@ -290,10 +290,15 @@ CLIENT_LOAD = --reads linearizable,sequential --instances one,many --partitions 
 bench-client: build ## measure the Go client beside the Redis protocol, for the replication factors FACTORS
 	bin/understudy bench --client redis,go --replication-factor $(FACTORS) $(CLIENT_LOAD) $(FLAGS)
 
-bench-etcd: build ## run the same load on three nodes of etcd, which it builds, in turns with the Go client and go-redis
+bench-rivals:
 	$(GO) build -C cmd/internal/bench/etcd -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3
 	$(GO) build -C cmd/internal/bench/etcd -o $(CURDIR)/bin/bench-etcd .
+
+bench-etcd: build bench-rivals ## run the same load on three nodes of etcd, which it builds, in turns with the Go client and go-redis
 	bin/bench-etcd --program bin/understudy --etcd bin/etcd --client go,go-redis $(CLIENT_LOAD) $(FLAGS)
+
+bench-mirrors: build bench-rivals ## measure the Go client's mirrors, in turns with etcd and with the client-side cache of rueidis
+	bin/bench-etcd mirrors --program bin/understudy --etcd bin/etcd $(FLAGS)
 
 bench: build bench-client ## drive clusters of three processes, in turns with redis-server if there is one
 	bin/understudy bench --partitions 1,16 --routing any,leader,follower,replica $(BESIDE_REDIS)

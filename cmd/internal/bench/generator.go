@@ -22,6 +22,9 @@ type workload struct {
 
 	redisBenchmark string // the binary that generates the load, or empty for the built-in generator
 	driver         string // the program that runs Keys jobs instead, or empty
+
+	// prepare, unless nil, replaces [side.prepare].
+	prepare func(context.Context, time.Duration) (func() (turn, error), error)
 }
 
 func (w workload) String() string {

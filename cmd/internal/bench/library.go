@@ -49,8 +49,8 @@ type InstanceConfig struct {
 // A Store runs the commands of one caller.
 type Store interface {
 	Put(ctx context.Context, key string, value []byte) error
-	// Get returns the length of a value, which is zero if the key is absent.
-	Get(ctx context.Context, key string) (int, error)
+	// Get returns a value, which is empty if the key is absent. The caller must not change it.
+	Get(ctx context.Context, key string) ([]byte, error)
 }
 
 // GoClient is Understudy's own client. For sequentially consistent reads, each caller has its own session.
@@ -111,9 +111,9 @@ func (s goStore) Put(ctx context.Context, key string, value []byte) error {
 	return s.client.Put(ctx, key, value)
 }
 
-func (s goStore) Get(ctx context.Context, key string) (int, error) {
+func (s goStore) Get(ctx context.Context, key string) ([]byte, error) {
 	value, _, err := s.client.Get(ctx, key)
-	return len(value), err
+	return value, err
 }
 
 // libraryWarmUp is longer than [warmUp], because libraries connect and search for leaders when they first need to.
@@ -130,28 +130,33 @@ func (s side) prepareLibrary(ctx context.Context, w workload, d time.Duration) (
 		return nil, err
 	}
 	value := randomValue(w.ValueBytes)
-	run := func(d time.Duration) (turn, error) {
-		// Some libraries wait forever. A deadline in the context would change the work that they do for each command.
-		ctx, cancel := context.WithCancelCause(ctx)
-		defer cancel(nil)
-		watchdog := time.AfterFunc(d+processes.ReplyTimeout, func() { cancel(fmt.Errorf("no reply within %v", processes.ReplyTimeout)) })
-		defer watchdog.Stop()
-		t, err := closedLoop{callers: len(stores), exchange: func(i int) error {
+	run := func(ctx context.Context, d time.Duration) (turn, error) {
+		return closedLoop{callers: len(stores), exchange: func(i int) error {
 			var scratch [32]byte
 			key := string(appendKey(scratch[:0], rand.N(w.Keys)))
 			if rand.N(100) >= reads {
 				return stores[i].Put(ctx, key, value)
 			}
-			length, err := stores[i].Get(ctx, key)
-			if err == nil && length != len(value) {
-				return fmt.Errorf("a read of %s returned %d bytes instead of %d", key, length, len(value))
+			read, err := stores[i].Get(ctx, key)
+			if err == nil && len(read) != len(value) {
+				return fmt.Errorf("a read of %s returned %d bytes instead of %d", key, len(read), len(value))
 			}
 			return err
 		}}.runFor(d)
-		return t, errors.Join(context.Cause(ctx), err)
 	}
-	_, err = run(min(libraryWarmUp, d))
-	return func() (turn, error) { return run(d) }, err
+	_, err = withWatchdog(ctx, min(libraryWarmUp, d), run)
+	return func() (turn, error) { return withWatchdog(ctx, d, run) }, err
+}
+
+// withWatchdog runs a turn of about d, and cancels it if it takes much longer. Some libraries wait forever, and a deadline in the
+// context would change the work that they do for each command.
+func withWatchdog(ctx context.Context, d time.Duration, run func(context.Context, time.Duration) (turn, error)) (turn, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(d+processes.ReplyTimeout, func() { cancel(fmt.Errorf("no reply within %v", processes.ReplyTimeout)) })
+	defer watchdog.Stop()
+	t, err := run(ctx, d)
+	return t, errors.Join(context.Cause(ctx), err)
 }
 
 // connectLibrary returns a store for each caller of a workload.
@@ -161,9 +166,7 @@ func (s side) connectLibrary(ctx context.Context, w workload) (stores []Store, e
 		config.Callers = 1
 	}
 	if s.cluster != nil {
-		for i := range s.cluster.Members {
-			config.Peers = append(config.Peers, s.cluster.PeerAddress(i))
-		}
+		config.Peers = peerAddresses(s.cluster)
 		leaders, err := s.leaderRoutes(ctx, w.Keys)
 		if err != nil {
 			return nil, err

@@ -19,9 +19,9 @@ func (s *countingStore) Put(context.Context, string, []byte) error {
 	return nil
 }
 
-func (s *countingStore) Get(context.Context, string) (int, error) {
+func (s *countingStore) Get(context.Context, string) ([]byte, error) {
 	s.gets.Add(1)
-	return 8, nil
+	return make([]byte, 8), nil
 }
 
 func TestLibraryLoad(t *testing.T) {

@@ -225,6 +225,9 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 
 // prepare connects the side's clients until ctx ends, and returns the function that runs a turn of about d.
 func (s side) prepare(ctx context.Context, w workload, d time.Duration) (func() (turn, error), error) {
+	if w.prepare != nil {
+		return w.prepare(ctx, d)
+	}
 	if s.library != nil {
 		return s.prepareLibrary(ctx, w, d)
 	}

@@ -232,6 +232,25 @@ func TestBenchPartitions(t *testing.T) {
 	}
 }
 
+// The benchmark stops at a wrong value.
+func TestBenchMirrors(t *testing.T) {
+	skipIfShort(t)
+	// Tests that run beside this one can hold up a paced writer, which makes the exit code 1.
+	_, out, errs := understudy(t, strings.Fields("bench mirrors --keys 50 --connections 2 --clients 2 --rate 200 --rounds 1 --duration 50ms --json")...)
+	rows := clitest.JSONLines[bench.MirrorRow](t, out)
+	if len(rows) != 22 {
+		t.Fatalf("%d rows: %s", len(rows), errs)
+	}
+	for _, r := range rows {
+		if r.Operations == 0 || (r.FromMemory > 0) != (r.Table == "memory") || (r.Table == "changes" && r.P99 == 0) {
+			t.Errorf("measured %+v", r)
+		}
+	}
+	if mirrored := rows[0]; mirrored.WritesPerSecond == 0 || mirrored.Age == 0 || rows[4].Ratio.Overall <= 1 {
+		t.Errorf("measured %+v against %+v", mirrored, rows[4])
+	}
+}
+
 func TestBenchReclaim(t *testing.T) {
 	out := benchmark(t, "reclaim", "--generations", "4", "--journal-generation", "2", "--snapshot-every", "1",
 		"--partitions", "4", "--json")

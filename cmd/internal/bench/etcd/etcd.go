@@ -116,10 +116,10 @@ func (s etcdStore) Put(ctx context.Context, key string, value []byte) error {
 	return err
 }
 
-func (s etcdStore) Get(ctx context.Context, key string) (int, error) {
+func (s etcdStore) Get(ctx context.Context, key string) ([]byte, error) {
 	response, err := s.client.Get(ctx, key, s.readOptions...)
 	if err != nil || len(response.Kvs) == 0 {
-		return 0, err
+		return nil, err
 	}
-	return len(response.Kvs[0].Value), nil
+	return response.Kvs[0].Value, nil
 }

@@ -6,6 +6,7 @@ replace github.com/understudy-kv/understudy => ../../../..
 
 require (
 	github.com/redis/go-redis/v9 v9.23.0
+	github.com/redis/rueidis v1.0.80
 	github.com/spf13/cobra v1.10.2
 	github.com/understudy-kv/understudy v0.0.0
 	go.etcd.io/etcd/client/v3 v3.7.5

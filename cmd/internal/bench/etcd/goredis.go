@@ -27,10 +27,10 @@ func (s redisStore) Put(ctx context.Context, key string, value []byte) error {
 	return s.client.Set(ctx, key, value, 0).Err()
 }
 
-func (s redisStore) Get(ctx context.Context, key string) (int, error) {
-	value, err := s.client.Get(ctx, key).Result()
+func (s redisStore) Get(ctx context.Context, key string) ([]byte, error) {
+	value, err := s.client.Get(ctx, key).Bytes()
 	if errors.Is(err, redis.Nil) {
-		return 0, nil
+		return nil, nil
 	}
-	return len(value), err
+	return value, err
 }

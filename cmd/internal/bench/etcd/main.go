@@ -1,5 +1,5 @@
-// This program is "understudy bench" with two additions: the client go-redis, and three nodes of etcd. It has its own module,
-// which keeps both out of the understudy binary and pins the etcd server. "make bench-etcd" builds and runs it.
+// This program is "understudy bench" with the clients go-redis and rueidis, and three nodes of etcd. It has its own module, which
+// keeps them out of the understudy binary and pins the etcd server. "make bench-etcd" and "make bench-mirrors" build and run it.
 package main
 
 import (
@@ -24,11 +24,23 @@ func main() {
 }
 
 func newCommand() *cobra.Command {
-	cmd, options := benchmark.NewThroughput(&bench.Library{Name: "go-redis", Connect: connectGoRedis})
+	cmd, throughput := benchmark.NewThroughput(&bench.Library{Name: "go-redis", Connect: connectGoRedis})
 	cmd.Use = "bench-etcd"
 	cmd.Example = "  bin/bench-etcd --program bin/understudy --etcd bin/etcd --client go-redis,go"
 	cmd.SilenceErrors, cmd.SilenceUsage = true, true
-	etcd := cmd.Flags().String("etcd", "", "etcd `binary` whose three nodes are the baseline of all ratios")
+	addEtcd(cmd, &throughput.Options, &throughput.StartRival)
+
+	subcommand, mirrors := benchmark.NewMirrors()
+	subcommand.Example = "  bin/bench-etcd mirrors --program bin/understudy --etcd bin/etcd"
+	mirrors.Cache = &bench.Library{Name: "rueidis", Connect: connectRueidis}
+	addEtcd(subcommand, &mirrors.Options, &mirrors.StartRival)
+	cmd.AddCommand(subcommand)
+	return cmd
+}
+
+// addEtcd adds the flag --etcd, which sets startRival.
+func addEtcd(cmd *cobra.Command, options *bench.Options, startRival *func(context.Context, *bench.Rival) error) {
+	etcd := cmd.Flags().String("etcd", "", "etcd `binary` to start three nodes of and compare with")
 	cmd.PreRunE = func(*cobra.Command, []string) error {
 		switch {
 		case options.Program == "":
@@ -36,9 +48,8 @@ func newCommand() *cobra.Command {
 		case *etcd != "" && cmd.Flags().Changed("tls-ca"):
 			return cli.Usage(errors.New("--etcd does not support TLS"))
 		case *etcd != "":
-			options.StartRival = func(ctx context.Context, r *bench.Rival) error { return startEtcd(ctx, *etcd, r) }
+			*startRival = func(ctx context.Context, r *bench.Rival) error { return startEtcd(ctx, *etcd, r) }
 		}
 		return nil
 	}
-	return cmd
 }

@@ -37,9 +37,10 @@ type benchFlags struct {
 
 func newBench() *cobra.Command {
 	cmd, _ := NewThroughput()
+	mirrors, _ := NewMirrors()
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
 		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak(), newLatency(), newSweep(),
-		newWorkloadsTopic())
+		mirrors, newMirrorsHelper(), newWorkloadsTopic())
 	return cmd
 }
 

@@ -169,6 +169,7 @@ func TestMemoryBenchmarksRejectBadFlags(t *testing.T) {
 		"eviction --max-memory 1.5MiB":   "whole number of MiB",
 		"eviction --policy volatile-lru": "allkeys-lru",
 		"eviction --skew NaN":            "choose 0 to 2",
+		"mirrors --loads reads,nothing":  `"nothing": choose from reads,`,
 		"soak --duration 3m":             "fewer than four windows",
 		"soak --window 0":                "1s or more",
 	} {
