@@ -299,6 +299,9 @@ func (m *machine) Report(query string, now time.Duration) string {
 	return m.store.ReportPrefixes(query, now)
 }
 
+// ExpectedPageBytes implements [peer.Mirrored].
+func (m *machine) ExpectedPageBytes(query []byte) int { return m.store.ExpectedPageBytes(query) }
+
 // QuietPrefix implements [peer.Mirrored].
 func (m *machine) QuietPrefix() (prefix, user uint64) { return m.store.QuietPrefix() }
 

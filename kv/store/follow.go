@@ -158,6 +158,16 @@ func isFollow(command []byte) bool {
 	return false
 }
 
+// ExpectedPageBytes estimates the length of the reply to a query if that is a [Follow] that belongs to a load. Otherwise it returns zero.
+func (s *Store) ExpectedPageBytes(query []byte) int {
+	c := &s.inspected
+	defer c.release()
+	if s.mirrors.lists == nil || c.decode(query) != nil || !c.only(Follow) {
+		return 0
+	}
+	return s.mirrors.lists.ExpectedBytes(c.Ops[0].DB, string(c.Ops[0].Key), c.Ops[0].Value)
+}
+
 // QuietPrefix returns a number for the database and the prefix of the last read, and its [Op.SetFollower], if that read has returned
 // a quiet page. Otherwise the prefix is zero.
 func (s *Store) QuietPrefix() (prefix, user uint64) {

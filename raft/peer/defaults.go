@@ -101,6 +101,7 @@ func (Defaults) AddsData([]byte) bool                                { return fa
 
 // Mirrored: no prefix is followed.
 
+func (Defaults) ExpectedPageBytes([]byte) int       { return 0 }
 func (Defaults) QuietPrefix() (prefix, user uint64) { return 0, 0 }
 func (Defaults) TakeChangedPrefixes() []uint64      { return nil }
 func (Defaults) LimitMirrors(int)                   {}

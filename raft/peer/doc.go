@@ -50,6 +50,8 @@
 // the clock of a replica that no longer leads, or if the replica stops. A follower also answers NotLeader to a session read
 // that waits for its entries while a job has run for noticeInterval. The outcome of a read is never Unknown.
 //
+// The read of a mirror is an ordinary read. It may leave a registration for a later notice: see mirrors.go.
+//
 // A direct read, which [Peer.Answer] serves between two turns, has no stages: it is answered at once or declined.
 //
 // # Commands

@@ -13,6 +13,8 @@ import (
 // A Mirrored [StateMachine] lists the changes of the key prefixes that mirrors have read. A mirror's read is answered at once. If
 // it finds nothing new, the leader registers the mirror, and sends it one [message.Changed] when there is more to read.
 type Mirrored interface {
+	// ExpectedPageBytes estimates the length of a query's result if that is likely to be long, and otherwise returns zero.
+	ExpectedPageBytes(query []byte) int
 	// QuietPrefix returns a number for the prefix of the last query if that has found nothing new, and otherwise zero. It also
 	// returns a number for the query's user.
 	QuietPrefix() (prefix, user uint64)
@@ -118,6 +120,12 @@ func (p *Peer) openMirrors() {
 
 // limitMirrors gives half of the memory for mirrors to the state machine. The other half is for registrations.
 func (p *Peer) limitMirrors() { p.machine.LimitMirrors(p.memory.limits.Mirrors / 2) }
+
+// pageWaitsForLink reports whether the read of a mirror has to wait for its link before it runs. After a failover, all mirrors may
+// load at once, and writes would wait while the leader builds pages only to discard them.
+func (p *Peer) pageWaitsForLink(ctx actors.Context, r *read) bool {
+	return r.notify != 0 && p.reads.waiting(forLink) && p.waitsForLink(ctx, r, p.machine.ExpectedPageBytes(r.query))
+}
 
 // registerMirror replaces the registration of a mirror whose read the state machine has just answered.
 func (p *Peer) registerMirror(ctx actors.Context, r *read) {

@@ -283,6 +283,8 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 		p.finishRead(ctx, r, p.machine.Read(r.query, p.appliedStamp), true)
 	case !mayDecide: // only a leader's clock may decide what has expired
 		p.refuseRead(ctx, r)
+	case p.pageWaitsForLink(ctx, r):
+		p.beginReadWait(r, metFullLink, waits.SlowLink)
 	default:
 		// A read keeps the time of its first attempt. Otherwise, keys that keep expiring would starve it.
 		if r.at == 0 || now < r.at {
@@ -303,6 +305,9 @@ func (p *Peer) runRead(ctx actors.Context, r *read) {
 // met an expired key.
 func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 	isTooLong := r.replyBytes > 0 && len(result) > r.replyBytes
+	if r.notify != 0 && len(result) > 2*r.heldBytes { // it has waited for a much shorter page, if at all
+		r.heldBytes = 0
+	}
 	switch {
 	case ok && p.machine.NeedsMemory(result):
 		ctx.Mark(markReadAwaitsMemory)

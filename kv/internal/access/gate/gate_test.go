@@ -169,6 +169,18 @@ func TestOperationNeedsTheCommandThatCouldDoTheSame(t *testing.T) {
 		{"+@read ~a:*", values("a:", "a;1", ""), "key a*"},
 		{"+@read ~a:*", values("a:", "", "?:*"), "key *"},
 		{"+@read %W~a:*", values("", "", "a:*"), "key a:*"},
+		{"+get %R~a:*", store.FollowOp(0, "a:b", nil), ""},
+		{"+get ~*", store.FollowOp(0, "", nil), ""},
+		{"+get ~a:*", store.FollowOp(0, "", nil), "key *"},
+		{"+get ~a:*", store.FollowOp(0, "a", nil), "key a*"},
+		{"+get ~a:", store.FollowOp(0, "a:", nil), "key a:*"},
+		{"+get ~a:*b", store.FollowOp(0, "a:", nil), "key a:*"},
+		{"+get ~[ab]*", store.FollowOp(0, "[ab]", nil), "key [ab]*"},
+		{`+get ~a\*`, store.FollowOp(0, `a\`, nil), `key a\*`},
+		{"+get %W~a:*", store.FollowOp(0, "a:", nil), "key a:*"},
+		{"+@all -get ~*", store.FollowOp(0, "a:", nil).As("mget"), "command get"},
+		{"+get ~a:*", store.FollowOp(1, "a:", nil), "command select"},
+		{"+get +select|1 ~a:*", store.FollowOp(1, "a:", nil), ""},
 	} {
 		b, got := newBench(t, c.rules), ""
 		if !b.send(replica, requestFor(c.op)) {

@@ -57,3 +57,22 @@ func TestPositionsAreLimited(t *testing.T) {
 		t.Errorf("%d positions have passed", len(c.After))
 	}
 }
+
+func TestOnlyAMirrorGetsNoticesAndItNamesItsUser(t *testing.T) {
+	pass := func(user string, o store.Op) (notify, follower uint64) {
+		b, q := newBench(t, shopRules), requestFor(o)
+		b.conn, _ = b.Login(user, []byte("secret"), "client")
+		q.Notify = 7
+		b.send(replica, q)
+		return b.passed.(message.Request).Notify, b.passedCommand().Ops[0].Version
+	}
+	forged := store.FollowOp(0, "shop:", nil)
+	forged.SetFollower(1)
+	notify, shop := pass("shop", forged)
+	if _, other := pass("other", forged); notify != 7 || shop <= 1 || shop == other {
+		t.Errorf("the mirror passes with the notice %d, and its users are %d and %d", notify, shop, other)
+	}
+	if notify, _ := pass("shop", store.Op{Kind: store.Get, Key: []byte("shop:1")}); notify != 0 {
+		t.Error("a Get may ask for a notice")
+	}
+}

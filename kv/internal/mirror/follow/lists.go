@@ -40,7 +40,7 @@ func (ls *Lists) Len() int { return len(ls.all) }
 // Bytes returns their memory.
 func (ls *Lists) Bytes() int { return ls.fixedBytes + ls.changeBytes }
 
-// SetLimit changes the limit of their memory. Lists that no longer fit are dropped when they are read or swept.
+// SetLimit changes the limit of their memory. Lists that no longer fit are dropped when they are next read.
 func (ls *Lists) SetLimit(bytes int) {
 	ls.limit = bytes
 	ls.limitChanges()
@@ -49,9 +49,7 @@ func (ls *Lists) SetLimit(bytes int) {
 // Open returns the list of a prefix, for a read by a user of the state with the given stamp. It returns nil if there is no memory for the
 // list. Half of the memory is kept for changes. Of the other half, a user may take four fifths of what other users have left.
 func (ls *Lists) Open(db uint8, prefix string, user, stamp uint64) *List {
-	i, found := slices.BinarySearchFunc(ls.all, prefix, func(l *List, prefix string) int {
-		return cmp.Or(strings.Compare(l.prefix, prefix), cmp.Compare(l.db, db))
-	})
+	i, found := ls.find(db, prefix)
 	bytes, free := listBytes+len(prefix), ls.limit/2-ls.fixedBytes
 	switch {
 	case found && free >= 0:
@@ -75,6 +73,12 @@ func (ls *Lists) Open(db uint8, prefix string, user, stamp uint64) *List {
 	}
 	ls.limitChanges()
 	return l
+}
+
+func (ls *Lists) find(db uint8, prefix string) (position int, found bool) {
+	return slices.BinarySearchFunc(ls.all, prefix, func(l *List, prefix string) int {
+		return cmp.Or(strings.Compare(l.prefix, prefix), cmp.Compare(l.db, db))
+	})
 }
 
 // link sets the parent of a list. The earlier lists must have their parents.
@@ -132,24 +136,25 @@ func (ls *Lists) limitChanges() {
 		return
 	}
 	used := slices.DeleteFunc(slices.Clone(ls.all), func(l *List) bool { return l.bytes == 0 })
-	counts := map[uint64]int{}
+	counts := map[uint64]int64{}
 	for _, l := range used {
 		counts[l.user]++
 	}
-	remaining := func(perUser int) (bytes int) {
+	perUser := int64(limit/2) * int64(len(used))
+	share := func(l *List) int { return int(min(int64(l.bytes), perUser/counts[l.user])) }
+	remaining := func() (bytes int) {
 		for _, l := range used {
-			bytes += min(l.bytes, perUser/counts[l.user])
+			bytes += share(l)
 		}
 		return bytes
 	}
-	perUser := limit / 2 * len(used)
-	for remaining(perUser) > limit/2 {
+	for remaining() > limit/2 {
 		perUser /= 2
 	}
 	for _, l := range used {
-		if share := perUser / counts[l.user]; l.bytes > share {
+		if share(l) < l.bytes {
 			ls.changeBytes -= l.bytes
-			l.shorten(share)
+			l.shorten(share(l))
 			ls.changeBytes += l.bytes
 		}
 	}

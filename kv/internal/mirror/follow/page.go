@@ -4,6 +4,7 @@ package follow
 
 import (
 	"math"
+	"slices"
 
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
@@ -12,15 +13,16 @@ import (
 // MaxValueBytes is the length of the longest string that a page carries.
 const MaxValueBytes = 1 << 20
 
-// A Page holds some of the keys that a mirror lacks. It is read from a state in which no round has locked a key with the prefix.
-// All stamps in it are at most the stamp of that state.
+// A Page holds some of the keys that a mirror lacks. It is read from a state in which no round has locked a key with the prefix
+// in order to write it. All stamps in it are at most the stamp of that state.
 type Page struct {
 	// Reset says that the page begins a load, because the read had no cursor or the replica cannot continue from it. Earlier
 	// pages then no longer count, and a key is absent unless this page or a later page has it.
 	Reset bool
 	// Items has each key at most once. It replaces what earlier pages have said about these keys.
 	Items []Item
-	// Complete says that the pages so far add up to exactly the state from which this page was read.
+	// Complete says that the pages so far add up to exactly the state from which this page was read. They may still have a
+	// key whose deadline has passed, until an entry removes that key.
 	Complete bool
 	// Quiet says that the page is complete, and that the leader will send a notice when there is more to read.
 	Quiet bool
@@ -69,6 +71,11 @@ func (p *Page) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 4, p.Cursor)
 	b = field.AppendBytes(b, 5, p.Layout.AppendTo(nil))
 	b = field.AppendNumber(b, 6, uint64(p.Time))
+	bytes := 0
+	for i := range p.Items {
+		bytes += p.Items[i].bytes()
+	}
+	b = slices.Grow(b, bytes)
 	var item []byte
 	for i := range p.Items {
 		item = p.Items[i].appendTo(item[:0])
@@ -76,6 +83,9 @@ func (p *Page) AppendTo(b []byte) []byte {
 	}
 	return b
 }
+
+// bytes returns at least the length of the item's encoding.
+func (it *Item) bytes() int { return 48 + len(it.Key) + len(it.Value) }
 
 func (it *Item) appendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 1, it.Key)

@@ -12,15 +12,8 @@ type State interface {
 	Ascend(from, prefix string, visit func(Item) bool)
 }
 
-const (
-	// pageBytes is the usual limit of a page's items.
-	pageBytes = 256 << 10
-	// catchUpBytes replaces it after a page that could not hold all changes. A page is complete only if it holds all that has changed
-	// during a round trip, which may include the longest value.
-	catchUpBytes = MaxValueBytes + 2*pageBytes
-	// itemBytes is at least the length of an item's encoding, without its key and value.
-	itemBytes = 48
-)
+// pageBytes is the usual limit of a page's items.
+const pageBytes = 256 << 10
 
 // A pageWriter fills a page.
 type pageWriter struct {
@@ -29,13 +22,13 @@ type pageWriter struct {
 	visits int
 }
 
-// fits counts an item toward a limit, or reports false if the item would exceed it. The first item since a length always fits.
+// fits counts an item toward a limit, or reports false if the item would exceed it. It accepts any item while the page has
+// only the bytes from.
 func (w *pageWriter) fits(it *Item, from, limit int) bool {
-	bytes := itemBytes + len(it.Key) + len(it.Value)
-	if w.bytes > from && w.bytes+bytes > limit {
+	if w.bytes > from && w.bytes+it.bytes() > limit {
 		return false
 	}
-	w.bytes += bytes
+	w.bytes += it.bytes()
 	return true
 }
 
@@ -48,8 +41,8 @@ func (l *List) Read(encoded []byte, state State, stamp uint64, p scale.Percent) 
 		w.Reset, c = true, cursor{stamp: stamp, isLoading: true, nextScanned: l.prefix}
 	}
 	limit := p.Bytes(pageBytes)
-	if c.isBehind {
-		limit = max(p.Bytes(catchUpBytes), p.Bytes(MaxValueBytes)+limit)
+	if c.isBehind { // a page is complete only if it holds all changes of a round trip, which may include the longest value
+		limit = p.Bytes(MaxValueBytes) + 2*limit
 	}
 	if w.addChanges(l.after(&c), &c, state, limit) {
 		c.stamp, c.isBehind = stamp, false
@@ -61,6 +54,15 @@ func (l *List) Read(encoded []byte, state State, stamp uint64, p scale.Percent) 
 	w.Quiet = w.Complete && !w.Reset && len(w.Items) == 0
 	l.awaited = l.awaited || w.Quiet
 	return w.Page, w.visits
+}
+
+// ExpectedBytes returns the usual length of a full page if the page after a cursor is likely to be full, and otherwise zero.
+func (ls *Lists) ExpectedBytes(db uint8, prefix string, encoded []byte) int {
+	c, ok := decodeCursor(encoded, prefix)
+	if i, found := ls.find(db, prefix); ok && !c.isLoading && !c.isBehind && (!found || ls.all[i].reaches(&c)) {
+		return 0
+	}
+	return ls.scale.Bytes(pageBytes)
 }
 
 // addChanges adds the changed keys that the scan has passed, and reports whether all fit. Otherwise it moves the cursor to the last one.
