@@ -35,6 +35,8 @@ type State struct {
 	LockWaits, LockTimeouts uint64
 	// LeaderCalls is the sum of [message.Status.Calls] over the same replicas.
 	LeaderCalls uint64
+	// MirrorLoads is the sum of [message.Mirrors.Loads] over the same replicas.
+	MirrorLoads uint64
 	// Evictions counts the keys that the same replicas have evicted.
 	Evictions uint64
 	// Redelivered and Undeliverable are the totals of the counters in [message.Summary].
@@ -106,7 +108,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 	leaders, started := map[raft.GroupID]raft.ID{}, time.Now()
 	counted := map[raft.GroupID]message.SessionReads{}
 	locks, summaries := map[raft.GroupID]message.Locks{}, map[raft.GroupID]message.Summary{}
-	calls := map[raft.GroupID]uint64{}
+	calls, loads := map[raft.GroupID]uint64{}, map[raft.GroupID]uint64{}
 	var history waitHistory
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -115,7 +117,7 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 		next := &State{
 			NodeStatus: status, Map: r.nodes.Map().Map, LastAnswer: time.Now(), Problems: problems, LeaderChanges: last.LeaderChanges,
 			SessionReads: last.SessionReads, LockWaits: last.LockWaits, LockTimeouts: last.LockTimeouts, Evictions: last.Evictions,
-			Redelivered: last.Redelivered, Undeliverable: last.Undeliverable, LeaderCalls: last.LeaderCalls,
+			Redelivered: last.Redelivered, Undeliverable: last.Undeliverable, LeaderCalls: last.LeaderCalls, MirrorLoads: last.MirrorLoads,
 		}
 		if err != nil { // keeps the last known status
 			next.NodeStatus, next.LastAnswer = last.NodeStatus, last.LastAnswer
@@ -126,8 +128,9 @@ func (m *Monitor) run(ctx context.Context, r *Readiness, caughtUp func()) {
 			addSessionReads(&next.SessionReads, counted[s.Group], s.SessionReads)
 			next.addLocks(locks[s.Group], s.Locks)
 			next.addSummary(summaries[s.Group], s.Summary)
-			next.addCalls(calls[s.Group], s.Calls)
-			calls[s.Group] = s.Calls
+			next.LeaderCalls += increase(calls[s.Group], s.Calls)
+			next.MirrorLoads += increase(loads[s.Group], s.Mirrors.Loads)
+			calls[s.Group], loads[s.Group] = s.Calls, s.Mirrors.Loads
 			counted[s.Group], locks[s.Group], summaries[s.Group] = s.SessionReads, s.Locks, s.Summary
 			if now := s.Raft.Leader; now != raft.None && now != leaders[s.Group] {
 				if leaders[s.Group] != raft.None {
@@ -172,12 +175,12 @@ func (s *State) addLocks(last, now message.Locks) {
 	s.LockTimeouts += now.Timeouts - last.Timeouts
 }
 
-// addCalls is like addSessionReads, for the calls that a replica has served as the leader.
-func (s *State) addCalls(last, now uint64) {
+// increase returns what a single counter of a replica has counted since its last status.
+func increase(last, now uint64) uint64 {
 	if now < last {
-		last = 0
+		return now
 	}
-	s.LeaderCalls += now - last
+	return now - last
 }
 
 // addSummary is like addSessionReads, for the counters of a store.

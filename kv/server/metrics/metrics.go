@@ -160,6 +160,9 @@ var (
 	roundAttempts   = newDesc("round_attempts_total", "Number of times that the coordinator has sent the steps of a round.")
 	roundCalls      = newDesc("round_calls_total", "Number of calls that the coordinator has committed, or blocked and returned for a retry.", "outcome")
 	roundWaiting    = newDesc("round_waiting_calls", "Number of calls that wait for a round at the coordinator.")
+	mirrorPrefixes  = newDesc("mirror_prefixes", "Number of mirrored prefixes, counted once in each partition that this node leads.")
+	mirrorBytes     = newDesc("mirror_bytes", "Memory that this node's leaders use to keep mirrors current.")
+	mirrorLoads     = newDesc("mirror_loads_total", "Number of times that a mirror has begun to read all its keys in a partition.")
 	lockWaits       = newDesc("lock_waits_total", "Number of requests that have waited for a locked key on this node.")
 	lockTimeouts    = newDesc("lock_timeouts_total", "Number of requests that were returned for a retry because a key stayed locked.")
 	redelivered     = newDesc("redelivered_elements_total", "Number of popped elements whose delivery was not confirmed, in the replicas on this node. They were "+
@@ -207,6 +210,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	counter(roundCalls, s.Coordinator.Calls, "committed")
 	counter(roundCalls, s.Coordinator.Blocked, "blocked")
 	gauge(roundWaiting, float64(s.Coordinator.Waiting))
+	counter(mirrorLoads, s.MirrorLoads)
 	counter(lockWaits, s.LockWaits)
 	counter(lockTimeouts, s.LockTimeouts)
 	counter(evictedKeys, s.Evictions)
@@ -272,7 +276,10 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, float64, ...string), counter func(*prometheus.Desc, uint64, ...string)) {
 	states := map[string]int{"leader": 0, "follower": 0, "candidate": 0, "damaged": 0, "stopped": 0}
 	leaderless, lag, locked := 0, raft.Index(0), time.Duration(0)
+	var mirrors message.Mirrors
 	for _, r := range s.Replicas {
+		mirrors.Prefixes += r.Mirrors.Prefixes
+		mirrors.Bytes += r.Mirrors.Bytes
 		states[stateOf(r.Stopped != "", r.Raft)]++
 		commit := max(r.Raft.Commit, r.Raft.LeaderCommit)
 		lag = max(lag, commit-min(r.Raft.Delivered, commit))
@@ -295,6 +302,8 @@ func (c collector) collectReplicas(s *admin.State, gauge func(*prometheus.Desc, 
 	}
 	gauge(dataBytes, float64(s.DataBytes()))
 	gauge(replicaLag, float64(lag))
+	gauge(mirrorPrefixes, float64(mirrors.Prefixes))
+	gauge(mirrorBytes, float64(mirrors.Bytes))
 	gauge(lockAge, locked.Seconds())
 	for _, w := range []struct {
 		code string
