@@ -36,6 +36,7 @@ var extraLoads = []budgetLoad{
 	{name: "many-multis", summary: "10,000 connections at a follower send short transactions.", run: (*budgetRun).manyTransactions},
 	{name: "many-waiting", summary: "9,800 connections at a follower block or subscribe, and 200 read and write.", run: (*budgetRun).manyWaiting},
 	{name: "go-clients", summary: "10 Go clients read and write with 200 goroutines each.", run: (*budgetRun).goClients, mayFail: true},
+	{name: "mirrors", summary: "1,000 mirrors follow writes, while 1,000 others freeze during their load.", run: (*budgetRun).mirrors},
 	{name: "small-keys", summary: "Small keys fill the data, and then most make way for values.", run: (*budgetRun).smallKeys, empty: true, last: true},
 }
 
