@@ -21,11 +21,12 @@ type Copy struct {
 	keys   map[string]*state
 	newest uint64 // the highest state.since so far
 
-	layout     ring.Layout // the newest of any page
-	followed   []int       // the partitions that may hold the prefix under that layout
-	parts      []*part     // by partition; nil unless it is followed
-	loadLayout uint64      // the number of the newest layout under which a partition's first load has ended
-	inTransit  []string    // keys that have left their partition, and that no other partition may have reported yet
+	layout        ring.Layout   // the newest of any page
+	followed      []int         // the partitions that may hold the prefix under that layout
+	parts         []*part       // by partition; nil unless it is followed
+	loadLayout    uint64        // the number of the layout that all partitions must reach before the first load is complete
+	completeUntil time.Duration // see CompleteUntil
+	inTransit     []string      // keys that have left their partition, and that no other partition may have reported yet
 
 	recent   []recentState // the states that have an earlier state, the oldest first
 	watchers []*Watcher
@@ -100,12 +101,19 @@ func (c *Copy) Reaches(stamp uint64) bool {
 }
 
 // CompleteUntil returns a time such that the copy has every write that was acknowledged before it.
-func (c *Copy) CompleteUntil() time.Duration {
+func (c *Copy) CompleteUntil() time.Duration { return c.completeUntil }
+
+// advanceCompleteUntil waits until all partitions have one layout. Otherwise a key may have left one partition's pages before
+// it has entered another's, and neither has reported its last writes.
+func (c *Copy) advanceCompleteUntil() {
 	oldest := time.Duration(math.MaxInt64)
 	for _, p := range c.followed {
+		if !c.isCurrent(c.parts[p]) {
+			return
+		}
 		oldest = min(oldest, c.parts[p].askedAt)
 	}
-	return oldest
+	c.completeUntil = oldest
 }
 
 // Bytes returns the memory of the keys, or of the pages that wait to replace them if that is more.
@@ -122,9 +130,8 @@ func (c *Copy) ownerOf(key string) *part { return c.parts[c.layout.Locate(compac
 // adoptLayout makes the copy follow the partitions of a newer layout.
 func (c *Copy) adoptLayout(l ring.Layout) {
 	c.forgetEarlier() // a removed key's state names a partition that may no longer hold the key
-	var completeUntil time.Duration
-	if c.followed != nil {
-		completeUntil = c.CompleteUntil()
+	if l.Epoch != c.layout.Epoch {
+		c.loadLayout = l.Number // a key may return to a partition that was loaded without it
 	}
 	before := c.parts
 	c.layout, c.followed, c.parts = l, holders(c.prefix, l), make([]*part, l.Span())
@@ -132,7 +139,7 @@ func (c *Copy) adoptLayout(l ring.Layout) {
 		if p < len(before) && before[p] != nil {
 			c.parts[p], before[p] = before[p], nil
 		} else {
-			c.parts[p] = &part{number: p, askedAt: completeUntil}
+			c.parts[p] = &part{number: p}
 		}
 	}
 	for _, left := range before {

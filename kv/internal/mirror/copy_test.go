@@ -183,6 +183,37 @@ func TestMoveIsNoChange(t *testing.T) {
 	}
 }
 
+func TestAgeCoversMovingKeys(t *testing.T) {
+	s := load(t, two, "a", "b")
+	s.now = time.Second
+	s.complete(0, 20)
+	s.now, s.layout = 2*time.Second, ring.Layout{Number: 1, Count: 2, Next: 1, Until: "z"}
+	s.complete(1, 30, removed("a", 30)) // this hides any write of "a" since the load
+	if got := s.CompleteUntil(); got != 0 {
+		t.Errorf("the copy is complete until %v while a key is in transit", got)
+	}
+	s.complete(0, 31, put("a", "new", 15))
+	if got := s.CompleteUntil(); got != s.now {
+		t.Errorf("the copy is complete until %v, want %v", got, s.now)
+	}
+}
+
+func TestLoadWaitsForAKeyThatReturns(t *testing.T) {
+	s := &script{Copy: New("", two), t: t, layout: two}
+	s.send(0, 10, follow.Page{Reset: true, Complete: true})
+	s.layout = ring.Layout{Number: 1, Epoch: 1, Count: 2, Next: 1, Until: "z"} // "a" is in partition 0
+	s.send(1, 15, follow.Page{Reset: true, Complete: true})
+	s.layout = ring.Layout{Number: 2, Epoch: 2, Count: 2}
+	s.complete(0, 20)
+	if s.IsLoaded() {
+		t.Error("the copy counts as loaded, but neither partition has reported the key")
+	}
+	s.complete(1, 21, put("a", "old", 1))
+	if !s.IsLoaded() {
+		t.Error("the copy does not count as loaded")
+	}
+}
+
 func TestSlowWatcherHasNoBacklog(t *testing.T) {
 	s := load(t, one, "a")
 	for i := range uint64(1000) {

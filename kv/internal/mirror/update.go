@@ -52,6 +52,7 @@ func (c *Copy) Update(partition int, a *Answer, now time.Duration, isRead bool) 
 		c.noteAbsence(p, a.Stamp)
 	}
 	p.closed, p.layout, p.askedAt, p.time, p.loading = max(a.Closed, 1), a.Layout.Number, a.AskedAt, a.Time, false
+	c.advanceCompleteUntil()
 	c.trimEarlier(now)
 	return true
 }
