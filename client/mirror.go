@@ -173,19 +173,22 @@ func (c *Client) mayUseMirror() bool {
 	return c.session != nil && !c.linearizable && len(c.mirrors.all()) > 0
 }
 
-// readMirrored runs a read of some keys on a mirror, and reports whether it has stored their values.
-func (c *Client) readMirrored(ctx context.Context, name string, keys []string, values []router.MirrorValue) bool {
+// readMirrored runs a read of some keys on a mirror, and reports whether it has stored their values. It reads every
+// mirror that covers the keys, because the result must not be older than the changes that any of them has reported.
+func (c *Client) readMirrored(ctx context.Context, name string, keys []string, values []router.MirrorValue) (answered bool) {
 	if len(keys) == 0 || ctx.Err() != nil { // the usual path reports the error
 		return false
 	}
 	_, t := c.startTrace(ctx, name)
 	for _, m := range c.mirrors.all() {
-		if m.covers(keys) && m.read(ctx, c.session, keys, values) {
-			t.end(nil)
-			return true
+		if m.covers(keys) && (!answered || m.Err() == nil) {
+			answered = m.read(ctx, c.session, keys, values)
 		}
 	}
-	return false
+	if answered {
+		t.end(nil)
+	}
+	return answered
 }
 
 // getMirrored is [Client.readMirrored] for one key.

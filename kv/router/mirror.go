@@ -97,9 +97,7 @@ func (m *Mirror) read(s *Session, r *mirror.Reader, keys []string, values []Mirr
 	}
 	r.Position = uint64(s.Position())
 	stamp, outcome = m.keys.Read(r, keys, values)
-	if outcome != MirrorBehind {
-		s.Observe(raft.Stamp(stamp))
-	}
+	s.Observe(raft.Stamp(stamp))
 	return stamp, outcome
 }
 

@@ -158,12 +158,18 @@ func TestKeyIsNotServedNearItsDeadline(t *testing.T) {
 	s.changes(Change{Key: "a", Deleted: true, Expired: true})
 }
 
+func TestReplicaMustHaveEveryKeyOfAnUncoveredRead(t *testing.T) {
+	s := load(t, one)
+	s.complete(0, 20, follow.Item{Key: []byte("list"), Content: follow.Collection, Version: 12}, put("a", "new", 15))
+	s.read(0, "uncovered at 15", "list", "a")
+}
+
 func TestMoveIsNoChange(t *testing.T) {
 	s := load(t, one, "a", "b", "d") // "d" moves with "a", but was deleted just before
 	s.layout = ring.Layout{Number: 1, Count: 2}
 	s.complete(0, 20, removed("a", 20), removed("d", 15))
 	s.changes()
-	s.read(0, "behind at 0", "a")
+	s.read(0, "behind at 20", "a")
 	s.read(0, "old at 1", "b")
 	s.send(1, 21, follow.Page{Reset: true, Complete: true, Items: []follow.Item{put("a", "old", 1)}})
 	s.changes(Change{Key: "d", Deleted: true})

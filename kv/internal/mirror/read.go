@@ -33,13 +33,13 @@ const (
 	Answered Outcome = iota
 	// Behind means that the read needs newer pages, which are closed up to the returned stamp.
 	Behind
-	// Uncovered means that only a replica can answer, because a key is not a short string or may have expired. The returned stamp
-	// keeps the replica from answering with an older value than the copy has seen.
+	// Uncovered means that only a replica can answer, because a key is not a short string or may have expired.
 	Uncovered
 )
 
 // Read reads keys with the copy's prefix at one stamp, and returns the session's next position. It chooses the lowest stamp at
-// which it knows all keys, so that the session can keep reading the other partitions.
+// which it knows all keys, so that the session can keep reading the other partitions. If the copy does not answer, that position
+// keeps a replica from answering with an older value than a watcher has taken.
 func (c *Copy) Read(r *Reader, keys []string, values []Value) (stamp uint64, outcome Outcome) {
 	stamp = r.Position
 	for {
@@ -47,18 +47,21 @@ func (c *Copy) Read(r *Reader, keys []string, values []Value) (stamp uint64, out
 		outcome = Answered
 		for i, key := range keys {
 			s, p := c.stateAt(key, stamp, r.Fresh)
+			isKnown := s != nil || c.isCurrent(p)
 			switch {
-			case s != nil && (s.content > follow.String || p.mayHaveExpired(s, r)):
-				return max(stamp, s.since), Uncovered
 			case s != nil:
 				stamp, values[i] = max(stamp, s.since), Value{s.text, s.content == follow.String}
-			default:
+			case isKnown:
 				stamp, values[i] = max(stamp, p.absentSince), Value{}
+			default: // another partition may have reported the key
+				stamp = max(stamp, c.newest)
 			}
-			isKnown := s != nil || c.isCurrent(p)
+			if s != nil && (s.content > follow.String || p.mayHaveExpired(s, r)) {
+				outcome = Uncovered
+			}
 			isClosed := stamp <= p.closed || (s != nil && s.until != 0)
 			if !isKnown || !isClosed || (r.Fresh && p.askedAt < r.FreshUntil) {
-				outcome = Behind
+				outcome = max(outcome, Behind)
 				if r.Lagging != nil {
 					r.Lagging(p.number)
 				}
