@@ -1418,6 +1418,56 @@
   package: sim/simtest
   checks: [TestSessionStartsAfterOwnWrites]
 
+# Mirrors
+- id: MI01
+  bug: a mirror answers a session that is ahead of the closed stamp
+  scenarios: [mirrors]
+  checks: [sequential-consistency]
+- id: MI02
+  bug: a leader answers a mirror while a round has locked its keys
+  scenarios: [mirrors]
+  checks: [sequential-consistency, mirror-age-is-true, mirror-changes-are-true]
+- id: MI03
+  bug: a mirror serves a key's earlier value past the lock of a round
+  scenarios: [mirrors]
+  checks: [sequential-consistency]
+- id: MI04
+  bug: a read of an absent key in a mirror does not raise the session's position
+  scenarios: [mirrors]
+  checks: [sequential-consistency, mirror-reads-follow-changes]
+- id: MI05
+  bug: mirrors miss a flush or a swap
+  scenarios: [mirrors]
+  checks: [sequential-consistency, mirror-age-is-true, mirror-changes-are-true]
+- id: MI06
+  bug: a mirror reports the move of a key as a deletion
+  scenarios: [moving-mirrors]
+  checks: [mirror-changes-are-true, mirror-age-is-true]
+- id: MI07
+  bug: a mirror serves a key that has expired
+  scenarios: [mirrors]
+  checks: [keys-expire-on-time]
+- id: MI08
+  bug: the list of changed keys lacks the keys that a move has brought
+  scenarios: [moving-mirrors]
+  checks: [sequential-consistency, mirror-changes-are-true, mirror-age-is-true, mirror-reads-follow-changes]
+- id: MI09
+  bug: a user's permission is checked only when a mirror begins to load
+  scenarios: [troubled-mirrors]
+  checks: [users-are-confined]
+- id: MI10
+  bug: a mirror's age ignores the keys that are between two partitions
+  scenarios: [moving-mirrors]
+  checks: [mirror-age-is-true]
+- id: MI11
+  bug: a mirror that nobody reads closes the timestamps of all partitions
+  scenarios: [mirrors]
+  checks: [unread-mirrors-are-free]
+- id: MI12
+  bug: a mirror ignores MaxStaleness
+  scenarios: [mirrors]
+  checks: [staleness-is-bounded]
+
 # Changes in place, and the cost of snapshots
 - id: P01
   bug: an undo does not restore a collection that was changed in place

@@ -70,6 +70,10 @@ func (s *Summary) printTotals(out io.Writer) {
 	fmt.Fprintf(w, "simulated\t%v in %.1fs: %.0f times real time\n", seconds(s.Simulated), s.Real, s.SpeedUp)
 	fmt.Fprintf(w, "events\t%d\n", s.Events)
 	fmt.Fprintf(w, "operations\t%d answered, %d refused, %d with an unknown outcome\n", s.Answered, s.Failed, s.Unknown)
+	if m := s.Mirrors; m.Opened > 0 {
+		fmt.Fprintf(w, "mirrors\t%d opened, %s watched,\n\t%d of %s answered from memory\n",
+			m.Opened, FormatCount(m.Changes, "change"), m.FromMemory, FormatCount(m.Reads, "read"))
+	}
 	fmt.Fprintf(w, "longest pause\t%s\n", s.longestPause())
 	fmt.Fprintf(w, "committed\t%s in %s\n", FormatCount(s.Decided, "entry"), FormatCount(s.Terms, "term"))
 	fmt.Fprintf(w, "faults\t%s\n", s.faults())

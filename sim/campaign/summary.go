@@ -71,12 +71,13 @@ type Totals struct {
 	Decided     int            `json:"entriesDecided"`
 	Terms       int            `json:"terms"`
 	// LongestPause and LongestPauseWithMajority are the [cluster.Pauses] of all runs.
-	LongestPause             float64        `json:"longestPauseSeconds"`
-	LongestPauseWithMajority float64        `json:"longestPauseWithMajoritySeconds"`
-	Faults                   map[string]int `json:"faults"`
-	Marks                    Marks          `json:"marks"`
-	Exemptions               map[string]int `json:"exemptions"` // the number of runs in which each exemption applied
-	faultNames               []string       // in the order first seen
+	LongestPause             float64              `json:"longestPauseSeconds"`
+	LongestPauseWithMajority float64              `json:"longestPauseWithMajoritySeconds"`
+	Faults                   map[string]int       `json:"faults"`
+	Marks                    Marks                `json:"marks"`
+	Exemptions               map[string]int       `json:"exemptions"` // the number of runs in which each exemption applied
+	Mirrors                  cluster.MirrorCounts `json:"mirrors,omitzero"`
+	faultNames               []string             // in the order first seen
 	traces                   hash.Hash64
 	pauses                   cluster.Pauses
 	paused                   Run // the run with the longest pause while a majority was healthy
@@ -105,6 +106,10 @@ func (t *Totals) add(o Outcome) {
 	t.Unknown += r.Unknown
 	t.Decided += r.Decided
 	t.Terms += r.Terms
+	t.Mirrors.Opened += r.Mirrors.Opened
+	t.Mirrors.Reads += r.Mirrors.Reads
+	t.Mirrors.FromMemory += r.Mirrors.FromMemory
+	t.Mirrors.Changes += r.Mirrors.Changes
 	t.addPauses(o)
 	t.Marks.add(r)
 	exempt.Counts(t.Exemptions).Add(r.Exemptions)

@@ -89,6 +89,30 @@ const (
 	ReadsOutliveLeaders = "reads-outlive-leaders"
 )
 
+// Mirrors. The checks of sessions also judge the reads that mirrors answer.
+const (
+	// MirrorChangesTrue: a watcher gets each key's values in the store's order, and one partition's transaction in one batch.
+	//
+	// After each batch, the watcher's keys of each partition are a state of that partition, and no earlier state than before. So
+	// it gets no value that never existed, and no deletion that never happened. A key that may have moved within the mirror's age
+	// is judged by itself. A watcher is woken whenever it has something to take.
+	MirrorChangesTrue = "mirror-changes-are-true"
+	// MirrorAgeTrue: a mirror has every write that was committed longer ago than the age that it reports.
+	MirrorAgeTrue = "mirror-age-is-true"
+	// MirrorReadsFollowChanges: a session reads nothing older than what a watcher of its client's mirrors has taken.
+	MirrorReadsFollowChanges = "mirror-reads-follow-changes"
+	// MirrorsContinue: a mirror ends only if it is closed, exceeds its memory limit, or its user loses the permission.
+	//
+	// Its first load may also fail below its feature level, or in an outage if the owner has not asked it to keep trying.
+	MirrorsContinue = "mirrors-continue"
+	// MirrorsConverge: after healing, each mirror and the sum of its changes equal the store, within the mirror's memory limit.
+	MirrorsConverge = "mirrors-converge"
+	// MirrorsAnswer: in a healed cluster, a mirror answers most reads at once, although another client keeps writing its keys.
+	MirrorsAnswer = "mirrors-answer"
+	// MirrorsAreFree: a mirror that nobody reads causes no log entry.
+	MirrorsAreFree = "unread-mirrors-are-free"
+)
+
 // Work across partitions.
 const (
 	// StepsAtomic: a step runs once, with the effect of its dry run, if and only if its round was committed.

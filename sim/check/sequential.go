@@ -221,6 +221,8 @@ type SessionCall struct {
 	keys     []string
 	position raft.Stamp
 	logged   bool // it may have shared a log entry with other calls
+	// lacksVersions says that a mirror has answered.
+	lacksVersions bool
 }
 
 // Begin is called when a call on a partition is made in the session. The call may also use other partitions. It then
@@ -398,7 +400,7 @@ func (c *SessionCall) explainedDuring(state cells, during span) bool {
 	var after states
 	if len(c.results) == len(c.ops) {
 		read := answeredCall(c.ops, c.results, c.keys, during)
-		read.inRound, read.keysMove = c.logged, c.session.check.KeysMove
+		read.inRound, read.keysMove = c.logged || c.lacksVersions, c.session.check.KeysMove // results of rounds lack versions, too
 		read.applyFrom(0, state, &after)
 	}
 	return len(after) > 0

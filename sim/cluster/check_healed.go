@@ -373,6 +373,7 @@ func (r *run) checkQuiesced() {
 
 // waitQuiet waits until all groups have been inactive for quietTime.
 func (r *run) waitQuiet(when string) {
+	r.closeMirrors()
 	limit := healLimit + r.extraTime()
 	var busy error
 	quiet := func() bool { busy = r.findActivity(); return busy == nil }

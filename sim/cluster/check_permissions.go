@@ -153,26 +153,30 @@ func (r *run) checkUsersServed() {
 	if len(r.servedUsers()) == 0 {
 		return
 	}
+	r.grantToUsers(new(permissions))
+	for _, u := range slices.Repeat(r.logins.users, 2) { // the second time, each write names the newest stamp of any partition
+		if err := r.writeEverywhere(u.router); err != nil {
+			r.failf(check.UsersServed, "for the user %s, %v", u.name, err)
+		}
+	}
+}
+
+// grantToUsers replaces the permissions of all users, and waits until every server has them.
+func (r *run) grantToUsers(granted *permissions) {
 	var change directory.UserChange
-	all := new(permissions)
 	for _, u := range r.logins.users {
-		change.Set = append(change.Set, u.with(all))
+		change.Set = append(change.Set, u.with(granted))
 	}
 	isOutdated := func(n actors.NodeID) bool {
 		return r.world.Up(n) && slices.ContainsFunc(r.logins.users, func(u *user) bool {
 			p, _ := u.versionIn(r.logins.gates[n].users)
-			return p != all
+			return p != granted
 		})
 	}
 	for range healLimit / commandTimeout {
 		r.tryUserChange(change)
 		if r.eventually(commandTimeout, func() bool { return r.fleet.unanswered == 0 && !slices.ContainsFunc(r.servers, isOutdated) }) {
 			break
-		}
-	}
-	for _, u := range slices.Repeat(r.logins.users, 2) { // the second time, each write names the newest stamp of any partition
-		if err := r.writeEverywhere(u.router); err != nil {
-			r.failf(check.UsersServed, "for the user %s, %v", u.name, err)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/sim"
 )
@@ -87,6 +88,13 @@ func (p *permissions) allowsChannel(name string) bool {
 // allowsCall reports whether the user may run all operations of a call.
 func (p *permissions) allowsCall(e *operation) bool {
 	return !p.deleted && !slices.ContainsFunc(e.ops, func(op store.Op) bool { return !p.allowsCommand(op) || !p.allowsKeys(op, string(e.name)) })
+}
+
+// allowsMirror reports whether the user may GET every key that a mirror can hold.
+func (p *permissions) allowsMirror(c router.MirrorConfig) bool {
+	isReadable := func(stem string) bool { return strings.HasPrefix(c.Prefix, stem) && !slices.Contains(p.hidden, stem) }
+	hasKeys := len(p.hidden)+len(p.readOnly) == 0 || slices.ContainsFunc(keyStems, isReadable)
+	return !p.deleted && hasKeys && p.allowsCommand(store.Op{Kind: store.Get, DB: c.DB})
 }
 
 func (p *permissions) allowsCommand(op store.Op) bool {

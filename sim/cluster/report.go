@@ -39,6 +39,7 @@ type Report struct {
 	Decided   int              // committed entries, summed over all groups
 	Terms     int              // terms that had a leader, summed over all groups
 	Pauses    Pauses
+	Mirrors   MirrorCounts
 	Faults    []Count
 	Marks     []Count // rare branches that were reached, in the order of [Marks]
 	Stats     sim.Stats
@@ -77,6 +78,7 @@ func (r *run) judge() Report {
 		Failed:    r.outcomes.unavailable,
 		Unknown:   r.outcomes.unknown,
 		Pauses:    r.service.pauses,
+		Mirrors:   r.mirrors.counts,
 		Stats:     r.world.Stats(),
 		Judgement: r.judgement(),
 		Bands:     r.bands,
@@ -219,7 +221,7 @@ func (r *run) missing(report Report) (list []string) {
 			list = append(list, string(k))
 		}
 	}
-	return slices.Concat(list, r.missingTraits(report), r.missingSessions())
+	return slices.Concat(list, r.missingTraits(report), r.missingSessions(), r.missingMirrors())
 }
 
 // neverHappened reports whether a kind of fault was scheduled but never seen. Either the run ended before it, or it was

@@ -39,6 +39,7 @@ type thread struct {
 	servers  func() []actors.NodeID
 	allHave  func(level uint64) bool // see [run.allPartitionsHave]
 	sessions *sessions
+	mirrors  *mirrors
 	session  *session // nil until its first call in a session
 	turns    int      // operations so far, including those that the plan leaves out
 	pipeline int      // the value of turns before the current pipeline began
@@ -133,6 +134,7 @@ func (r *run) newThread(c actors.Ref, number int) *thread {
 		history:     r.history,
 		contract:    r.monitor.contract,
 		sessions:    &r.sessions,
+		mirrors:     &r.mirrors,
 		monitor:     r.monitor,
 		direct:      !r.parts.noDirectReads && !isOfUser(c),
 		servers:     func() []actors.NodeID { return r.servers },
@@ -221,6 +223,7 @@ func (t *thread) submit() {
 			nameTransaction(e.ops)
 		}
 		e.began = t.world.Now()
+		t.mirrors.noteOperation(e)
 		e.contract = t.contract.Begin(clientOf(t.client.Node), e.ops)
 		if e.blocks && e.twin == nil && t.maySpan(e) && len(e.sources()) > 1 { // the client may also send the pop for just the first key
 			op := e.ops[0]

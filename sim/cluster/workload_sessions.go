@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
@@ -16,8 +17,9 @@ import (
 
 // A session pairs a router's session with the check's view of it.
 type session struct {
-	routed  *router.Session
-	checked *check.Session
+	routed   *router.Session
+	checked  *check.Session
+	isPooled bool
 }
 
 // sessions is the session state that all threads share.
@@ -39,9 +41,9 @@ const (
 // longestStaleness is longer than an election, so that some bounded reads outlast the loss of a leader.
 const longestStaleness = 4 * time.Second
 
-// watchSessions adds the check of sequential consistency, if the workload has sessions or backups.
+// watchSessions adds the check of sequential consistency, if the workload has sessions, mirrors or backups.
 func (r *run) watchSessions() {
-	if r.plan.Work.Sessions+r.plan.Work.Backups+r.plan.Work.Restores == 0 {
+	if r.plan.Work.Sessions+r.plan.Work.Mirrors+r.plan.Work.Backups+r.plan.Work.Restores == 0 {
 		return
 	}
 	q := check.NewSequential(r.world.Now, r.addViolation)
@@ -93,27 +95,27 @@ func (t *thread) renewSession(chance *sim.Stream) {
 	if chance.Chance(0.3) {
 		before = nil
 	}
-	t.beginSession(config, before)
+	t.session = t.sessions.begin(t.client.Node, config, before)
 }
 
-// beginSession gives the thread a new session, which continues the session before unless that is nil.
-func (t *thread) beginSession(config router.SessionConfig, before *session) {
-	t.sessions.begun++
+// begin returns a new session of a client, which continues the session before unless that is nil.
+func (s *sessions) begin(client actors.NodeID, config router.SessionConfig, before *session) *session {
+	s.begun++
 	options := check.SessionOptions{MaxStaleness: config.MaxStaleness}
 	if before != nil {
 		config.After, options.After = before.routed.Token(), before.checked
 	}
 	if config.Pooled {
-		options.Pool = clientOf(t.client.Node)
+		options.Pool = clientOf(client)
 	}
-	name := fmt.Sprintf("session %d of client %d", t.sessions.begun, t.clientNumber())
-	t.session = &session{router.NewSession(config), t.sessions.check.NewSession(name, options)}
+	name := fmt.Sprintf("session %d of client %d", s.begun, clientOf(client))
+	return &session{router.NewSession(config), s.check.NewSession(name, options), config.Pooled}
 }
 
 // resumeSession replaces a session whose router has crashed. Its token has survived, as it would in a cookie.
 func (t *thread) resumeSession() {
 	if t.session != nil {
-		t.beginSession(router.SessionConfig{}, t.session)
+		t.session = t.sessions.begin(t.client.Node, router.SessionConfig{}, t.session)
 	}
 }
 

@@ -90,6 +90,11 @@ var (
 		Reason: "A pipelined read may fail early if it shares a request with a write that its user may no longer make.",
 		Manual: "users.md#when-changes-take-effect",
 	})
+	DistantMirror = simulator(Row{
+		Name: "distant-mirror", Checks: "mirrors-answer",
+		Reason: "A mirror of several partitions may leave most reads to the cluster if a leader can need more than 100 ms to answer it.",
+		Manual: "mirrors.md#reads",
+	})
 	RefusedUpload = simulator(Row{
 		Name: "refused-upload", Checks: "memory-is-limited users-are-confined",
 		Reason: "A full node may refuse an upload or a script before it has checked the command, even if the command would have been " +

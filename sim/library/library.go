@@ -30,7 +30,7 @@ var order = []string{
 	"damaged-disks", "rotten-snapshots", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers", "key-events", "evicting-caches",
-	"sessions", "leaderless-reads", "contested-sessions", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
+	"sessions", "leaderless-reads", "contested-sessions", "mirrors", "troubled-mirrors", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
 	"full-minorities", "full-minority-disks", "restricted-clients",
 	"small-thresholds", "small-logs", "working-memory", "heavy-writes",
 	"tiny-ceilings", "overloaded-clients", "drills", "store-bugs", "everything", Combined,
@@ -44,7 +44,7 @@ var order = []string{
 	"fallen-controllers", "fallen-coordinators", "backups", "changing-factors", "changing-users", "static-beginnings", "damaged-upgrades", "late-members", "rising-levels", "trial-upgrades", "restored-keys", "late-old-members", "damaged-moves", "slow-moves", "crowded-moves", "elastic-drills", "damaged-replicas", "placed-leaders", "leader-drills", "elastic-everything",
 	"changing-partitions", "moving-keys", "watched-keys",
 	"moving-values", "long-keys", "moving-channels", "moving-events", "rising-keys", "evicting-moves", "automatic-counts",
-	"lost-replies", "moving-jobs", "restricted-resizes",
+	"lost-replies", "moving-jobs", "moving-mirrors", "restricted-resizes",
 	"frozen-masters", "moving-fences", "planned-switches",
 	"crowded-resizes", "growing-full-memory", "growing-full-disks",
 	"damaged-resizes", "changing-rules", "resizing-everything", Large,
@@ -69,7 +69,9 @@ func All() []plan.Scenario {
 		}
 	}
 	joins := func(s plan.Scenario) bool { return s.Join != plan.Range{} }
-	others := slices.DeleteFunc(slices.Clone(all), func(s plan.Scenario) bool { return joins(s) || s.Elastic.Enabled() || len(s.Drills) > 0 })
+	others := slices.DeleteFunc(slices.Clone(all), func(s plan.Scenario) bool {
+		return joins(s) || s.Elastic.Enabled() || len(s.Drills) > 0 || s.Workload.Mirrors > 0 // a merged scenario has no mirrors
+	})
 	for i := range all {
 		if joins(all[i]) {
 			all[i].Joinable = others

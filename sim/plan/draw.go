@@ -182,7 +182,7 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		}
 	}
 	for name, share := range d.plan.Work.shares {
-		isKept := share == &d.plan.Work.Skewed || share == &d.plan.Work.Users // other scenarios cover the faults without them
+		isKept := share == &d.plan.Work.Skewed || share == &d.plan.Work.Users || share == &d.plan.Work.Mirrors // other scenarios cover the faults without them
 		if leftOut(name) && !isKept {
 			*share = 0
 		}

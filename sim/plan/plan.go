@@ -44,7 +44,7 @@ type Plan struct {
 func (p Plan) NeedsTypes() bool {
 	w := &p.Work
 	return w.Typed()+w.Extended+w.Streams+w.Databases+w.Publishing+w.Tracking+w.Notifications+w.Rising+w.Evicting+w.Jobs+w.Families()+w.Ordered > 0 ||
-		w.Users+w.LongKeys > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
+		w.Users+w.LongKeys+w.Mirrors > 0 || p.Limits.Memory > 0 || p.Volume() > 0 || p.Drill.needsTypes()
 }
 
 // Volume returns the size of the volume of each server, or zero if no volume ever fills up.
@@ -144,6 +144,8 @@ type Work struct {
 	Restores float64 `yaml:"restores,omitempty"`
 	// Users is the share of clients that log in as users, whose rules change about once a second.
 	Users float64 `yaml:"users,omitempty"`
+	// Mirrors is the share of clients that open and close mirrors of the other keys, and read them in sessions.
+	Mirrors float64 `yaml:"mirrors,omitempty"`
 	// Only, unless empty, lists the operations to run. Each thread numbers its operations from 1. An omitted operation
 	// still takes its turn.
 	Only []Selection `yaml:"only,omitempty"`
@@ -158,7 +160,8 @@ func (w *Work) shares(yield func(string, *float64) bool) {
 		yield("publishing", &w.Publishing) && yield("tracking", &w.Tracking) && yield("notifications", &w.Notifications) &&
 		yield("spanning", &w.Spanning) && yield("transfers", &w.Transfers) && yield("queues", &w.Queues) && yield("ordered", &w.Ordered) &&
 		yield("backups", &w.Backups) && yield("rising", &w.Rising) && yield("evicting", &w.Evicting) && yield("restores", &w.Restores) &&
-		yield("jobs", &w.Jobs) && yield("skewed", &w.Skewed) && yield("users", &w.Users) && yield("longKeys", &w.LongKeys)
+		yield("jobs", &w.Jobs) && yield("skewed", &w.Skewed) && yield("users", &w.Users) && yield("longKeys", &w.LongKeys) &&
+		yield("mirrors", &w.Mirrors)
 }
 
 // Typed returns the sum of the shares of commands that need more than strings.

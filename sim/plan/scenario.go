@@ -134,13 +134,15 @@ type Workload struct {
 	Restores float64 `yaml:"restores"`
 	// Users is the share of clients that log in as users, whose rules change about once a second.
 	Users float64 `yaml:"users"`
+	// Mirrors is the share of clients that open and close mirrors of the other keys, and read them in sessions.
+	Mirrors float64 `yaml:"mirrors"`
 }
 
 // work returns the settings that are the same in every plan drawn from w.
 func (w Workload) work() Work {
 	return Work{
 		Pause: w.Pause, Reads: w.Reads, Together: w.Together, Ahead: w.Ahead, Cancel: w.Cancel, Long: w.Long, Extended: w.Extended,
-		Streams: w.Streams, Dumps: w.Dumps, Skewed: w.Skewed, Users: w.Users, LongKeys: w.LongKeys,
+		Streams: w.Streams, Dumps: w.Dumps, Skewed: w.Skewed, Users: w.Users, LongKeys: w.LongKeys, Mirrors: w.Mirrors,
 		Types: w.Types, Expiring: w.Expiring, Blocking: w.Blocking, Scripts: w.Scripts, Sessions: w.Sessions, Databases: w.Databases,
 		Publishing: w.Publishing, Tracking: w.Tracking, Notifications: w.Notifications, Rising: w.Rising, Evicting: w.Evicting, Jobs: w.Jobs,
 		Spanning: w.Spanning, Transfers: w.Transfers, Queues: w.Queues, Ordered: w.Ordered, Backups: w.Backups, Restores: w.Restores,

@@ -208,6 +208,7 @@ var simplifications = []func(*plan.Plan){
 	func(p *plan.Plan) { p.Work.Jobs = 0 },
 	func(p *plan.Plan) { p.Work.Skewed = 0 },
 	func(p *plan.Plan) { p.Work.Users = 0 },
+	func(p *plan.Plan) { p.Work.Mirrors = 0 },
 	func(p *plan.Plan) { p.Cluster.Large = 0 },
 	func(p *plan.Plan) { p.Work.Spanning = 0 },
 	func(p *plan.Plan) { p.Work.Transfers = 0 },
@@ -254,11 +255,11 @@ func unchanged(p plan.Plan, change func(*plan.Plan)) bool {
 }
 
 // traits returns the settings of a plan that simplifications can change.
-func traits(p plan.Plan) [33]any {
+func traits(p plan.Plan) [34]any {
 	w := p.Work
 	return [...]any{p.Network, p.Disk, p.Limits, p.Cluster, p.Elastic, w.Together, w.Ahead, w.Cancel, w.Long, w.Types, w.Expiring, w.Blocking, w.Scripts, w.Streams, w.Sessions,
 		w.Databases, w.Publishing, w.Tracking, w.Extended, w.Spanning, w.Transfers, w.Queues, w.Ordered, w.Backups, w.Dumps,
-		w.Notifications, w.Rising, w.Evicting, w.Jobs, w.Restores, w.Skewed, w.Users, w.LongKeys}
+		w.Notifications, w.Rising, w.Evicting, w.Jobs, w.Restores, w.Skewed, w.Users, w.LongKeys, w.Mirrors}
 }
 
 // An operation identifies one operation of a thread.
