@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"container/list"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
@@ -88,9 +89,13 @@ func (t *mirrorTable) remove(r *registration) {
 	last := len(others) - 1
 	others[last].position = r.position
 	others[r.position], others[last] = others[last], nil
-	t.byPrefix[r.prefix] = others[:last]
-	if last == 0 {
+	switch {
+	case last == 0:
 		delete(t.byPrefix, r.prefix)
+	case last < cap(others)/4: // nothing counts the unused capacity
+		t.byPrefix[r.prefix] = slices.Clone(others[:last])
+	default:
+		t.byPrefix[r.prefix] = others[:last]
 	}
 	delete(t.byID, r.id())
 	t.byAge.Remove(r.element)

@@ -129,6 +129,11 @@ func TestUserLeavesRegistrationsForOthers(t *testing.T) {
 		t.Errorf("registrations take %d bytes", bytes)
 	}
 	s.exchange("3 Done b@2 91 Changed", command(3, "b"))
+	s.turn(command(4, "a"))
+	s.saved()
+	if notices, bytes := len(responses(s.take()))-1, s.status().Mirrors.Bytes; notices < 50 || bytes != 0 {
+		t.Errorf("after %d notices, registrations take %d bytes", notices, bytes)
+	}
 }
 
 func TestKeysExpireSoonerForMirrors(t *testing.T) {

@@ -258,11 +258,12 @@ func FuzzDecodePage(f *testing.F) {
 }
 
 func BenchmarkAdd(b *testing.B) {
-	for _, key := range []string{"service:500:address", "service:500-other"} {
+	for _, key := range []string{"service:500:address", "service:500-other", "z"} {
 		b.Run(key, func(b *testing.B) {
 			lists := NewLists(8<<20, 0)
 			for i := range 1000 {
 				lists.Open(0, fmt.Sprintf("service:%d:", i), 0, 1)
+				lists.Open(0, strings.Repeat("y", 1+i), 0, 1)
 			}
 			for stamp := uint64(2); b.Loop(); stamp++ {
 				lists.Add(0, key, stamp, stamp-1)

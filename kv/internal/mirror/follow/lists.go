@@ -82,35 +82,39 @@ func (ls *Lists) find(db uint8, prefix string) (position int, found bool) {
 }
 
 // link sets the parent of a list. The earlier lists must have their parents.
-func (ls *Lists) link(i int) { ls.all[i].parent = ls.innermost(i, ls.all[i].prefix) }
+func (ls *Lists) link(i int) { ls.all[i].parent = match(ls.all[:i], ls.all[i].prefix) }
 
-// innermost returns the last of the first n lists whose prefix begins a key, or nil. None of these prefixes may be above the key.
-func (ls *Lists) innermost(n int, key string) *List {
-	if n == 0 {
-		return nil
-	}
-	l := ls.all[n-1]
-	for l != nil && !strings.HasPrefix(key, l.prefix) {
-		l = l.parent
-	}
-	return l
-}
-
-// match returns the last list whose prefix begins a key, or nil. The other such lists are its ancestors.
-func (ls *Lists) match(key string) *List {
-	n, _ := slices.BinarySearchFunc(ls.all, key, func(l *List, key string) int {
-		if l.prefix > key {
-			return 1
+// match returns the last of some ordered lists whose prefix begins a key, or nil. The other such lists are its ancestors. After a miss,
+// it searches again instead of walking up, because one user's nested prefixes must not slow down the writes of others.
+func match(lists []*List, key string) *List {
+	for {
+		n, _ := slices.BinarySearchFunc(lists, key, func(l *List, key string) int {
+			if l.prefix > key {
+				return 1
+			}
+			return -1
+		})
+		if n == 0 {
+			return nil
 		}
-		return -1
-	})
-	return ls.innermost(n, key)
+		l, shared := lists[n-1], 0
+		if strings.HasPrefix(key, l.prefix) {
+			return l
+		}
+		if l.parent == nil {
+			return nil
+		}
+		for key[shared] == l.prefix[shared] { // the prefix is below the key, so they differ before either ends
+			shared++
+		}
+		lists, key = lists[:n-1], key[:shared]
+	}
 }
 
 // Add lists a change that the entry with the given stamp has made. It does not retain key. See [Item.UnchangedUntil].
 func (ls *Lists) Add(db uint8, key string, stamp, unchangedUntil uint64) {
 	kept := "" // a table's key may share its memory with the value
-	for l := ls.match(key); l != nil; l = l.parent {
+	for l := match(ls.all, key); l != nil; l = l.parent {
 		if l.db != db {
 			continue
 		}
@@ -173,7 +177,7 @@ func (ls *Lists) Replace(db uint8, stamp uint64) {
 
 // Lock records that the step with the given stamp may write a key, in any database.
 func (ls *Lists) Lock(key string, step uint64) {
-	for l := ls.match(key); l != nil; l = l.parent {
+	for l := match(ls.all, key); l != nil; l = l.parent {
 		l.lockedAt = step
 	}
 }
