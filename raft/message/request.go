@@ -8,6 +8,7 @@ import (
 	"math"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -52,6 +53,9 @@ type Request struct {
 	// Close, unless zero, makes a linearizable query also wait until the state is closed up to this stamp. A session needs
 	// that, or a write that the query has missed could be stamped below the session's position.
 	Close raft.Stamp
+	// Hold is how long a follower that has not reached the stamp may keep a session read, instead of refusing it at once.
+	// The wire format has whole microseconds.
+	Hold time.Duration
 	// AtFollower lets a follower answer a linearizable query from its own state: see [raft.Input.FollowerReads].
 	AtFollower bool
 	// LogFrom, unless zero, asks any replica for the entries that it has applied from this index on. The answer is a
@@ -86,6 +90,7 @@ func (q Request) AppendTo(b []byte) []byte {
 	b = field.AppendBool(b, 31, q.AtFollower)
 	b = field.AppendNumber(b, 32, uint64(q.Close))
 	b = field.AppendNumber(b, 35, uint64(q.ReplyBytes))
+	b = field.AppendNumber(b, 36, uint64(q.Hold.Microseconds()))
 	b = field.AppendBool(b, 96, q.ByUser)
 	b = field.AppendNumber(b, 97, q.Notify)
 	b = appendRef(b, 50, q.Target)
@@ -141,6 +146,8 @@ func DecodeRequest(b []byte) (Request, error) {
 			q.Close = raft.Stamp(d.Uint())
 		case 35:
 			q.ReplyBytes = d.Int(math.MaxInt32)
+		case 36:
+			q.Hold = time.Duration(d.Int(math.MaxInt32)) * time.Microsecond
 		}
 	}
 	return q, d.Err("request")

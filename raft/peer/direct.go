@@ -41,7 +41,7 @@ func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	}
 	r.Stamp, r.Position = p.appliedStamp, p.applied
 	if inSession {
-		r.Observed = p.recordSessionRead()
+		r.Observed = p.recordSessionRead(false)
 	} else if r.Confirmed != 0 {
 		r.Observed = p.machine.Observed()
 	}

@@ -14,7 +14,8 @@
 // The readTable in read.go owns all reads, and has one queue for each waitReason:
 //
 //   - forClosedStamp: a session read waits until the applied state is closed up to its session's position. A follower
-//     that has nothing left to apply answers NotLeader instead. A read with [message.Request.Close] waits here too.
+//     that has nothing left to apply answers NotLeader instead, after the [message.Request.Hold]. A read with
+//     [message.Request.Close] waits here too.
 //   - forLeadership: the next step takes the read and confirms, by its lease or by a round of heartbeats, that this
 //     replica still leads. If it does not, the answer is NotLeader. For a read with [message.Request.AtFollower], a
 //     follower instead asks its leader for the commit index, and waits until that is delivered.

@@ -16,10 +16,11 @@ type read struct {
 	number       uint64 // identifies it in [raft.Input.Reads]
 	client       client
 	query        []byte
-	atFollower   bool       // see [message.Request.AtFollower]
-	replyBytes   int        // see [message.Request.ReplyBytes]
-	notify       uint64     // see [message.Request.Notify]
-	reached      raft.Stamp // the session's position, or zero
+	atFollower   bool          // see [message.Request.AtFollower]
+	replyBytes   int           // see [message.Request.ReplyBytes]
+	notify       uint64        // see [message.Request.Notify]
+	reached      raft.Stamp    // the session's position, or zero
+	heldUntil    time.Duration // see [message.Request.Hold]; zero if the client has not asked for that
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
 	since        time.Duration // when it began to wait for a lock, for memory or for its link
@@ -29,6 +30,9 @@ type read struct {
 
 // inSession reports whether r is a session read, which any replica may answer.
 func (r *read) inSession() bool { return r.reached != 0 && !r.linearizable }
+
+// isProbe reports whether r has no query, and only measures the replica's latency.
+func (r *read) isProbe() bool { return len(r.query) == 0 }
 
 // A waitReason says why a read cannot be answered yet.
 type waitReason int
@@ -147,6 +151,9 @@ func (p *Peer) receiveRead(ctx actors.Context, q *message.Request, c client) {
 	if p.features.sequential {
 		r.reached, r.linearizable = max(q.Reached, q.Close), q.Reached == 0
 	}
+	if q.Hold > 0 {
+		r.heldUntil = ctx.Now() + min(q.Hold, maxHold)
+	}
 	p.reads.byNumber[r.number] = r
 	p.moveRead(r, arrived)
 }
@@ -170,8 +177,10 @@ func (p *Peer) submitReads() {
 }
 
 // releaseSessionReads records the closed stamp of a step, and moves the session reads that it covers. A follower keeps
-// the other session reads only while it has committed entries to apply.
-func (p *Peer) releaseSessionReads(ctx actors.Context, closed raft.Stamp) {
+// the other session reads only while it has committed entries to apply, or for as long as their clients have asked. It
+// returns when the first of these holds ends.
+func (p *Peer) releaseSessionReads(ctx actors.Context, closed raft.Stamp) (deadline time.Duration) {
+	deadline = raft.Never
 	applying := len(p.backlog.entries) > 0
 	if !applying {
 		p.sessions.closed = closed
@@ -180,13 +189,17 @@ func (p *Peer) releaseSessionReads(ctx actors.Context, closed raft.Stamp) {
 		switch {
 		case p.hasReached(r.reached):
 			p.moveRead(r, stampClosed)
-		case p.leadingTerm() == 0 && !applying:
-			p.redirectSessionRead(ctx, r)
-		default:
+		case p.leadingTerm() != 0 || applying:
 			return false
+		case p.input.Now < r.heldUntil:
+			deadline = min(deadline, r.heldUntil)
+			return false
+		default:
+			p.redirectSessionRead(ctx, r)
 		}
 		return true
 	})
+	return deadline
 }
 
 // serveReads takes the reads that a step has confirmed, and runs reads for one turn. Slow reads and quick reads each get
@@ -320,7 +333,7 @@ func (p *Peer) finishRead(ctx actors.Context, r *read, result []byte, ok bool) {
 			response.Body, response.Length = nil, len(result)
 		}
 		if r.inSession() {
-			response.Observed = p.recordSessionRead()
+			response.Observed = p.recordSessionRead(r.isProbe())
 		}
 		if r.atFollower && p.leadingTerm() == 0 {
 			ctx.Mark(markFollowerRead)
@@ -363,7 +376,9 @@ func (p *Peer) refuseRead(ctx actors.Context, r *read) {
 
 // redirectSessionRead is refuseRead for a session read that a follower cannot answer.
 func (p *Peer) redirectSessionRead(ctx actors.Context, r *read) {
-	p.sessions.counts.Redirected++
+	if !r.isProbe() && r.heldUntil == 0 { // a held read has been refused before
+		p.sessions.counts.Redirected++
+	}
 	p.refuseRead(ctx, r)
 }
 

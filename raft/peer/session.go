@@ -2,6 +2,7 @@ package peer
 
 import (
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -14,6 +15,9 @@ import (
 //
 // Older releases ignore the stamp and answer linearizably, and the two kinds of read do not fit into one common order.
 // So until the log enables session reads, only the leader answers them, from a state that is both closed and confirmed.
+
+// maxHold limits [message.Request.Hold].
+const maxHold = 200 * time.Millisecond
 
 // sessionReads is the state of a peer's session reads.
 type sessionReads struct {
@@ -36,12 +40,14 @@ func (p *Peer) leavesReadsToLeader() bool {
 	return slices.Contains(p.space.limits.LeftBehind, actors.NodeID(self)) && leader != raft.None && leader != self
 }
 
-// recordSessionRead counts the session read that the state machine has just answered, and returns its
+// recordSessionRead counts the session read that the state machine has just answered, unless it is a probe. It returns its
 // [message.Response.Observed].
-func (p *Peer) recordSessionRead() (observed raft.Stamp) {
-	if p.leadingTerm() == 0 {
+func (p *Peer) recordSessionRead(isProbe bool) (observed raft.Stamp) {
+	switch {
+	case isProbe:
+	case p.leadingTerm() == 0:
 		p.sessions.counts.AsFollower++
-	} else {
+	default:
 		p.sessions.counts.AsLeader++
 	}
 	return max(p.machine.Observed(), 1)

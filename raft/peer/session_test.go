@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/peer"
@@ -33,6 +34,30 @@ func TestFollowerAnswersSessionReads(t *testing.T) {
 	s.turn(sessionQuery(3, 1))
 	s.expectResponses("3 NotLeader ")
 	if got, want := s.status().SessionReads, (message.SessionReads{AsFollower: 1, Redirected: 2}); got != want {
+		t.Errorf("counted %+v, want %+v", got, want)
+	}
+}
+
+func TestFollowerHoldsSessionReads(t *testing.T) {
+	const closed = raft.Stamp(time.Hour)
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &sessionTape{} }, 1, 2, 3)
+	s.follow(1)
+	for i, hold := range []time.Duration{30 * time.Millisecond, 30 * time.Millisecond, time.Hour} {
+		q := sessionQuery(uint64(i+1), closed+raft.Stamp(i))
+		q.Hold = hold
+		s.turn(q)
+	}
+	s.expectResponses()
+	s.turn(from(2, raft.Message{Kind: raft.Heartbeat, Term: 1, Index: 1, LogTerm: 1, Commit: 1, Round: 1, Closed: closed}))
+	s.expectResponses("1 Done quick")
+	fire := func(m actors.Message) { s.turn(m) }
+	s.Pass(30*time.Millisecond, fire)
+	s.expectResponses("2 NotLeader ")
+	s.Pass(170*time.Millisecond, fire)
+	s.expectResponses("3 NotLeader ")
+
+	s.turn(message.Request{ID: 4, Read: true, Reached: 1}) // a probe
+	if got, want := s.status().SessionReads, (message.SessionReads{AsFollower: 1}); got != want {
 		t.Errorf("counted %+v, want %+v", got, want)
 	}
 }

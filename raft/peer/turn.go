@@ -145,13 +145,13 @@ func (p *Peer) settleReads(ctx actors.Context, out *raft.Output) (deadline time.
 	}
 
 	// The first two calls move reads into the queues that serveReads runs.
-	p.releaseSessionReads(ctx, out.Closed)
+	holdDue := p.releaseSessionReads(ctx, out.Closed)
 	p.pollLinks(ctx)
 	p.serveReads(ctx, out.Reads)
 	p.serveUnlocked(ctx)
 
 	p.refuseUnconfirmedReads(ctx, out.Refused)
-	deadline = p.endWaits(ctx)
+	deadline = min(holdDue, p.endWaits(ctx))
 	p.notifyOfJob(ctx) // only the requests that still wait need a notice
 	return deadline
 }

@@ -144,7 +144,7 @@ func TestEveryFieldIsClassified(t *testing.T) {
 	}
 
 	checkFields(t, classification{
-		open:   "ID Read Seen Body Relay Wait PieceBytes ReplyBytes Download Offset Reached Close ByUser Notify",
+		open:   "ID Read Seen Body Relay Wait PieceBytes ReplyBytes Download Offset Reached Close Hold ByUser Notify",
 		closed: "Client AtFollower LogFrom SnapshotFrom Archived Target", // Target is open only on a detour
 	}, []message.Request{
 		requestFor(put("k")), requestFor(store.Op{Kind: store.Get}), {Read: true}, {Download: 1}, {Wait: &message.Wait{Step: message.Leave}},

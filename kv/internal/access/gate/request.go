@@ -69,14 +69,14 @@ func (c *Conn) holdsKeys(name string) bool {
 
 // rebuild copies the permitted fields of q. If the request must not pass, it returns the answer.
 func (c *Conn) rebuild(from actors.Ref, receiver string, q, rebuilt *message.Request) (answer *message.Response) {
-	isSearch := q.Read && len(q.Body) == 0 && q.Wait == nil && max(q.Reached, q.Close) == 0
+	isSearchOrProbe := q.Read && len(q.Body) == 0 && q.Wait == nil && q.Reached <= 1 && q.Close == 0
 	isLeaving := q.Wait != nil && q.Wait.Step == message.Leave
 	switch {
 	case q.Download != 0: // the handle is random, and was sent only to the client whose command was permitted
 		rebuilt.Download, rebuilt.Offset = q.Download, q.Offset
 		return nil
-	case isSearch:
-		rebuilt.Read = true
+	case isSearchOrProbe:
+		rebuilt.Read, rebuilt.Reached = true, q.Reached
 		return nil
 	case q.Read && receiver != wire.CoordinatorName && slices.Equal(q.Body, fenceQuery):
 		rebuilt.Read, rebuilt.Body = true, fenceQuery
@@ -93,7 +93,7 @@ func (c *Conn) rebuild(from actors.Ref, receiver string, q, rebuilt *message.Req
 	}
 	if q.Read {
 		rebuilt.Read, rebuilt.ReplyBytes, rebuilt.Reached, rebuilt.Close = true, q.ReplyBytes, q.Reached, q.Close
-		rebuilt.Notify = q.Notify
+		rebuilt.Notify, rebuilt.Hold = q.Notify, q.Hold
 	}
 	if !q.Read || receiver == wire.CoordinatorName { // replicas ignore it in reads, which then need not wait for its check
 		rebuilt.Seen = q.Seen
