@@ -28,8 +28,8 @@ type SessionConfig struct {
 	AfterOwnWrites bool
 }
 
-// A Session has all methods of [Client], but any replica may answer its reads. It prefers a replica in [Config.Zone],
-// and can continue to read while a partition has no leader.
+// A Session has all methods of [Client], but any replica may answer its reads. It prefers the quickest replicas, or
+// those in [Config.Zone], and can continue to read while a partition has no leader.
 //
 // Its commands are sequentially consistent instead of linearizable. A session reads its own writes and never goes back
 // in time, across all partitions. Once it has seen a write, it also sees everything that the writer had written or read

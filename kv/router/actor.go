@@ -31,7 +31,7 @@ type ActorConfig struct {
 	// MapForClients, unless nil, returns a copy of a map with the addresses that Home advertises. It is applied to every
 	// map that arrives, because the directory group may not have recorded those addresses yet.
 	MapForClients func(ring.Map) ring.Map
-	// Zone is where session reads go if Home holds no replica. The default is the zone of Home.
+	// Zone is where session reads go if Home holds no replica, unless the replicas there are much slower. The default is the zone of Home.
 	Zone string
 	// Survey is the interval at which Home is polled for the map. The default is 500 ms.
 	Survey time.Duration
@@ -209,6 +209,7 @@ type Actor struct {
 	floors          []*floor                        // one for each partition; only appended to
 	published       published.List                  // where its calls have published
 	silent          map[actors.NodeID]time.Duration // nodes that did not answer a session read, and when they were last probed
+	nodes           map[actors.NodeID]*nodeState    // the nodes that could have served a session read
 	followerHeardAt time.Duration                   // when [ActorConfig.ReadsAt] last responded, for any partition
 	refusing        []actors.NodeID                 // the nodes that refuse the user's login
 	subscribers     actors.Ref                      // the actor of the client's subscriptions, once it has asked for the map
@@ -245,7 +246,7 @@ type timerFired struct{}
 func NewActor(c ActorConfig) *Actor {
 	c = c.withDefaults()
 	c.FlightBytes, c.PieceBytes = c.Scale.Bytes(c.FlightBytes), c.Scale.Bytes(c.PieceBytes)
-	return &Actor{config: c, silent: map[actors.NodeID]time.Duration{}}
+	return &Actor{config: c, silent: map[actors.NodeID]time.Duration{}, nodes: map[actors.NodeID]*nodeState{}}
 }
 
 // Receive handles one message. Calls are sent by Flush.

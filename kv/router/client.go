@@ -47,7 +47,7 @@ type Config struct {
 	Timeout time.Duration
 	// Log receives reports of new and lost connections. The default is [slog.Default].
 	Log *slog.Logger
-	// Zone makes session reads prefer the replicas in this zone.
+	// Zone makes session reads prefer the replicas in this zone, unless they are much slower than another.
 	Zone string
 	// KeepFirstAddress makes the client keep using the address at which the first node has answered, even if that node
 	// advertises another. It is for short-lived tools that may reach a cluster through a mapped port.

@@ -98,6 +98,9 @@ func (c *Call) observe(stamp raft.Stamp) {
 		c.batch.observed = stamp
 	case c.Session != nil:
 		c.Session.Observe(stamp)
+		if c.write {
+			c.Session.aheadUntil = c.actor.now + catchUpTime
+		}
 	}
 }
 

@@ -103,11 +103,11 @@ type sentRequest struct {
 }
 
 // requests returns what was sent to peers since it was last asked, and forgets
-// everything else.
+// probes and everything else.
 func (s *harness) requests() (list []sentRequest) {
 	s.Helper()
 	for _, m := range s.Sent {
-		if q, ok := m.Message.(message.Request); ok {
+		if q, ok := m.Message.(message.Request); ok && !isProbe(q) {
 			command, err := store.DecodeCommand(q.Body)
 			if err != nil {
 				s.Fatal(err)
@@ -118,6 +118,8 @@ func (s *harness) requests() (list []sentRequest) {
 	s.Sent = nil
 	return list
 }
+
+func isProbe(q message.Request) bool { return q.Reached == 1 && len(q.Body) == 0 }
 
 // request returns the one request that was sent since requests were last asked for.
 func (s *harness) request() sentRequest {

@@ -41,9 +41,10 @@ type partition struct {
 	pending      load      // calls that are not done, in any stage
 	inFlightLoad load      // the calls in atLeader
 
-	replicas []replicaState // for session reads
-	fresh    freshness
-	floor    *floor // in Actor.floors
+	replicas    []*replicaState // for session reads
+	namedLeader actors.NodeID   // the leader according to the last response to a session read
+	fresh       freshness
+	floor       *floor // in Actor.floors
 
 	followerPausedUntil            time.Duration // until then, linearizable reads go to the leader
 	confirmations                  confirmations

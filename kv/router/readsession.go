@@ -35,6 +35,8 @@ type Session struct {
 	// Only the actor uses these after NewSession.
 	claim token // from config.After, until it is verified
 	err   error // why the calls of the session fail, or nil
+	// Until aheadUntil, followers may not know of the session's last write.
+	aheadUntil time.Duration
 }
 
 // NewSession returns a session that has seen nothing, unless c.After says otherwise.

@@ -1,27 +1,20 @@
 package router
 
 import (
-	"cmp"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/raft/waits"
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// Session reads do not wait for the search for a leader. Each goes to the preferred replica of its partition. If that
-// replica is behind or silent, the read goes to the leader that the replica named, and then to the other replicas.
+// Session reads do not wait for the search for a leader. Each goes to the replica that replica_choice.go prefers.
+// If that replica is behind or silent, the read goes to the leader that the replica named, and then to the other replicas.
 // After such a round it pauses and starts again. In every second round followers relay the read to their leader, which
 // this router may be unable to reach. If it reaches no such follower either, the read follows the detour of the other calls.
-
-// A replicaState is what the router has learned about one replica from session reads.
-type replicaState struct {
-	node       actors.NodeID
-	lastHeard  time.Duration
-	avoidUntil time.Duration // it was silent or knew no leader, so its state may be old
-}
 
 // A readAttempt is the progress of a session read through the replicas.
 type readAttempt struct {
@@ -31,6 +24,10 @@ type readAttempt struct {
 	tried   []actors.NodeID // in this round
 	leader  actors.NodeID   // as named by the last replica, or zero
 	pausing bool
+
+	reached   raft.Stamp    // the position in the last copy
+	loads     *nodeState    // the node that counts the read as in flight, or nil
+	refusedBy actors.NodeID // the follower that has just refused the read, or zero
 }
 
 // isSessionRead reports whether any replica may answer c.
@@ -57,15 +54,24 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		c.attempt = &readAttempt{call: c}
 		c.moveTo(resendingToReplica)
 	}
+	var scratch [8]*replicaState
+	var shortlist candidates
 	for retries.first != nil {
 		c := retries.first.value
 		if c.Session == nil {
 			p.sendFollowerRead(ctx, c)
 			continue
 		}
+		if shortlist == nil {
+			shortlist = p.shortlist(scratch[:0], nil)
+		}
 		t, to := c.attempt, c.sentTo
+		t.reached = c.Session.reached(p.floor)
+		if c.Session.config.MaxStaleness > 0 {
+			t.reached = max(t.reached, p.fresh.stamp)
+		}
 		if c.download == nil {
-			to = p.nextReplica(ctx, t)
+			to = p.nextReplica(ctx, t, shortlist)
 		}
 		c.moveTo(atReplica)
 		if t.pausing = to == 0; t.pausing {
@@ -79,35 +85,53 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		if !ok {
 			continue
 		}
-		q.Relay, q.Reached = t.round%2 == 1, c.Session.reached(p.floor)
-		if c.Session.config.MaxStaleness > 0 {
-			q.Reached = max(q.Reached, p.fresh.stamp)
-		}
+		q.Relay, q.Reached = t.round%2 == 1, t.reached
+		t.loads = p.replica(to).node
+		t.loads.inFlight++
 		a.timers.set(&t.timer, t, a.now+t.patience())
 		p.route(to).Send(ctx, q)
+		p.holdAtFollower(ctx, t, q)
 	}
 }
 
-// nextReplica returns the best replica that a read has not tried in this round, or zero.
-func (p *partition) nextReplica(ctx actors.Context, t *readAttempt) (best actors.NodeID) {
-	a := p.actor
-	if _, silent := a.silent[t.leader]; t.leader != 0 && !silent && !slices.Contains(t.tried, t.leader) && a.isMember(t.leader) {
-		return t.leader
+// stopWaiting is called when the read leaves the stage atReplica.
+func (t *readAttempt) stopWaiting() {
+	t.timer.remove()
+	if t.loads != nil {
+		t.loads.inFlight--
+		t.loads = nil
 	}
-	var bestRank uint64
-	for _, owner := range p.owners {
-		n := actors.NodeID(owner)
-		if slices.Contains(t.tried, n) {
-			continue
+}
+
+// holdAtFollower sends a read that is going to a distant leader also back to the near follower that has just refused it. The
+// follower holds this copy in case it catches up first. It cannot tell whether it will, so the leader's copy does not wait.
+func (p *partition) holdAtFollower(ctx actors.Context, t *readAttempt, q message.Request) {
+	follower := t.refusedBy
+	t.refusedBy = 0
+	if follower == 0 || t.round > 0 || t.call.sentTo != t.leader || q.Download != 0 {
+		return
+	}
+	if q.Hold = p.timeSaved(follower, t.leader); q.Hold > 0 {
+		p.route(follower).Send(ctx, q)
+	}
+}
+
+// nextReplica returns the best replica that a read has not tried in this round, or zero. The shortlist is for a read that
+// has tried none.
+func (p *partition) nextReplica(ctx actors.Context, t *readAttempt, shortlist candidates) actors.NodeID {
+	a, best := p.actor, t.leader
+	followsHint := best != 0 && !a.isSilent(best) && !slices.Contains(t.tried, best) && a.isMember(best)
+	if !followsHint {
+		if len(t.tried) > 0 {
+			shortlist = p.shortlist(nil, t.tried)
 		}
-		if rank := p.rank(n); best == 0 || rank < bestRank {
-			best, bestRank = n, rank
-		}
+		best = p.choose(shortlist, t.call.Session, t.reached)
 	}
+	hasChoice := best != a.config.Home && len(p.owners) > 1
 	for _, owner := range p.owners {
-		p.probe(ctx, actors.NodeID(owner))
+		p.probe(ctx, p.replica(actors.NodeID(owner)), hasChoice)
 	}
-	if _, silent := a.silent[best]; (silent || best == 0) && p.detourTo != 0 && !slices.Contains(t.tried, p.leader) {
+	if (best == 0 || a.isSilent(best)) && p.detourTo != 0 && !slices.Contains(t.tried, p.leader) {
 		return p.leader
 	}
 	return best
@@ -116,10 +140,7 @@ func (p *partition) nextReplica(ctx actors.Context, t *readAttempt) (best actors
 // seekDetour starts a search for the leader after a round in which no replica has served a read, if a detour could help.
 func (p *partition) seekDetour(t *readAttempt) {
 	a := p.actor
-	isSilent := func(id ring.NodeID) bool {
-		_, silent := a.silent[actors.NodeID(id)]
-		return silent
-	}
+	isSilent := func(id ring.NodeID) bool { return a.isSilent(actors.NodeID(id)) }
 	if len(a.maps.current.Members) <= len(p.owners) || !slices.ContainsFunc(p.owners, isSilent) {
 		return
 	}
@@ -129,59 +150,18 @@ func (p *partition) seekDetour(t *readAttempt) {
 	p.wantedUntil = max(p.wantedUntil, a.now+a.config.Resend)
 }
 
-// rank orders the replicas of a partition, lowest first: those that respond, then those with a leader, then by
-// distance. Each router breaks ties differently for each partition, which spreads the load.
-func (p *partition) rank(n actors.NodeID) uint64 {
-	a := p.actor
-	member, _ := a.maps.current.Member(ring.NodeID(n))
-	home, _ := a.maps.current.Member(ring.NodeID(a.config.Home))
-	zone := cmp.Or(a.config.Zone, home.Zone)
-	_, silent := a.silent[n]
-	var rank uint64
-	for _, worse := range [...]bool{silent, member.Failing(), a.now < p.replica(n).avoidUntil, n != a.config.Home, zone != "" && member.Zone != zone} {
-		rank <<= 1
-		if worse {
-			rank |= 1
-		}
-	}
-	const odd = 0x9e3779b97f4a7c15
-	h := (a.requests.first + uint64(p.number)) * odd
-	h = (h ^ h>>32 + uint64(n)) * odd
-	return rank<<32 | (h^h>>32)*odd>>32
-}
-
-// replica returns the state of a replica. The pointer is valid until this function is called again.
-func (p *partition) replica(n actors.NodeID) *replicaState {
-	for i := range p.replicas {
-		if p.replicas[i].node == n {
-			return &p.replicas[i]
-		}
-	}
-	p.replicas = slices.DeleteFunc(p.replicas, func(s replicaState) bool { return !slices.Contains(p.owners, ring.NodeID(s.node)) })
-	p.replicas = append(p.replicas, replicaState{node: n})
-	return &p.replicas[len(p.replicas)-1]
-}
-
-// probe asks a silent node for the map now and then. Any answer makes it eligible again, and no read has to wait to
-// find that out.
-func (p *partition) probe(ctx actors.Context, n actors.NodeID) {
-	a := p.actor
-	if probed, silent := a.silent[n]; silent && a.now >= probed+a.config.Resend {
-		a.silent[n] = a.now
-		sendMapRequest(ctx, n)
-	}
-}
-
 // screenSessionResponse looks at every response to a session read first. It reports true for a reply or a rejection,
 // which need the same handling as a leader's. It handles all other responses itself.
 func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer answer, r *message.Response) bool {
 	a, s := p.actor, p.replica(from)
-	s.lastHeard = a.now
+	s.lastHeard, p.namedLeader = a.now, actors.NodeID(r.Leader)
 	if r.Leader == 0 {
 		s.avoidUntil = a.now + a.config.Resend
 	}
 	switch answer {
 	case replied, rejected, denied:
+		s.reached = max(s.reached, r.Stamp, c.attempt.reached)
+		s.node.noteRead(a.now - c.leftAt)
 		if r.Outcome == message.Done && r.Download != 0 && c.download == nil {
 			c.sentTo = from // it has the other pieces
 		}
@@ -192,6 +172,11 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer an
 			c.sentAt = a.now
 		}
 		return false
+	case notLeader:
+		s.node.behindUntil = a.now + catchUpTime
+		if c.stage == atReplica && c.sentTo == from {
+			c.attempt.refusedBy = from
+		}
 	case premature, locked, ahead:
 		c.obstacle = answer
 	case overloaded:

@@ -53,6 +53,7 @@ func TestSessionReadTriesZoneLeaderAndOthers(t *testing.T) {
 	if codeOf(t, c) != 0 || session.Position() != 50 {
 		t.Errorf("the read ended with %v at position %d", c.Err, session.Position())
 	}
+	s.pass(2 * time.Second) // nobody answers the probes
 	s.holdsNothing()
 }
 

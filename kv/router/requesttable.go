@@ -21,6 +21,7 @@ type requestEntry struct {
 	admin      *AdminCall
 	ticket     *ticket
 	renewal    *partition
+	probe      *nodeState
 	poller     *poller // awaits notices
 }
 

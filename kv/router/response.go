@@ -39,6 +39,10 @@ func (a *Actor) receive(ctx actors.Context, peer actors.Ref, r message.Response)
 		entry.ticket.handleResponse(from, r)
 	case entry.renewal != nil:
 		entry.renewal.handleRenewal(from, r)
+	case entry.probe != nil:
+		if r.Outcome != message.Working {
+			entry.probe.endProbe()
+		}
 	case entry.poller != nil:
 		entry.poller.handleNotice()
 	case r.Place != 0:

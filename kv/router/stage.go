@@ -62,7 +62,7 @@ func (c *Call) moveTo(next stage) {
 		p.writersInFlight -= c.writers()
 		a.sentBytes -= c.loadBytes()
 	case atReplica:
-		c.attempt.timer.remove()
+		c.attempt.stopWaiting()
 	}
 	c.queue.remove()
 	c.waitFor(c.reasonIn(next))

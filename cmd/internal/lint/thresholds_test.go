@@ -41,7 +41,7 @@ var unscaled = map[string]string{
 		coordinator.shortCallBytes store.MaxShortOps store.attemptsForRefusals table.ChunkBytes table.keysPerStem table.tiesPerStem store.tries
 		coordinator.maxHurry coordinator.guessingAttempts router.maxRecounts store.sizeSamples
 		coordinator.maxRestarts peer.keptChecksums peer.tinyBytes resp.maxCombinedReads router.leastGathered router.leastRunChanges
-		resp.lingerReads router.closestKeys router.silentRequests snapshot.maxRequests snapshot.maxWindow space.idleAfter
+		resp.lingerReads router.closestKeys router.silentRequests router.probeReads snapshot.maxRequests snapshot.maxWindow space.idleAfter
 		node.roundTripSamples node.unstableLapses space.passSnapshots space.plentyBytes space.longIdleTicks waitlist.maxSilentSweeps
 		node.calmMisses node.poorMisses node.transferTimeouts peer.leastHeldPieces waitlist.maxSilentTurnSweeps
 		parser.MaxPeekedArgs peer.longReplyBytes resp.maxScanPages router.maxExtensions feed.fewDeniedBytes`,
