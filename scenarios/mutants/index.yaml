@@ -1469,6 +1469,26 @@
   checks: [staleness-is-bounded]
 
 # Changes in place, and the cost of snapshots
+- id: QR01
+  bug: session reads do not prefer the nearest replica
+  scenarios: [quickest-replica]
+  checks: [reads-find-quick-replicas]
+- id: QR02
+  bug: a node that was slow is never probed again
+  scenarios: [quickest-replica]
+  checks: [reads-find-quick-replicas]
+- id: QR03
+  bug: a router does not count the session reads in flight
+  scenarios: [quickest-replica]
+  checks: [reads-find-quick-replicas]
+- id: QR04
+  bug: a follower refuses a session read that it was asked to hold
+  scenarios: [quickest-replica]
+  checks: [reads-find-quick-replicas]
+- id: QR05
+  bug: a session asks a distant follower right after its own write
+  scenarios: [quickest-replica]
+  checks: [reads-find-quick-replicas]
 - id: P01
   bug: an undo does not restore a collection that was changed in place
   scenarios: [all-types]

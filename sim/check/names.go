@@ -87,6 +87,11 @@ const (
 	PoolsReadTheirWrites = "pools-read-their-writes"
 	// ReadsOutliveLeaders: the last running replica of a partition still answers every session whose position it has reached.
 	ReadsOutliveLeaders = "reads-outlive-leaders"
+	// ReadsFindQuickReplicas: session reads go to the nearest replica, leave it while it is slow, and spread over equal replicas.
+	//
+	// A read that follows its session's write takes no second distant round trip. A near follower answers it if it catches up
+	// before the distant leader can answer.
+	ReadsFindQuickReplicas = "reads-find-quick-replicas"
 )
 
 // Mirrors. The checks of sessions also judge the reads that mirrors answer.

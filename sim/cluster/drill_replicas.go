@@ -44,6 +44,8 @@ var drills = map[plan.Drill]func(*drill){
 	plan.EmptyMember:    (*drill).startEmptyMember,
 	plan.JoinBesideCopy: (*drill).joinBesideCopy,
 
+	plan.QuickestReplica: (*drill).findQuickestReplica,
+
 	plan.FullGrowth:       onFullCluster("full-", (*fullCluster).grow),
 	plan.UnevenGrowth:     onFullCluster("{full}-", (*fullCluster).growUnevenly),
 	plan.RuledGrowth:      onFullCluster(ruledPrefix, (*fullCluster).grow),

@@ -30,7 +30,7 @@ var order = []string{
 	"damaged-disks", "rotten-snapshots", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",
 	"all-types", "typed-pipelines", "large-commands", "full-memory", "tight-memory", "expiring-keys", "expiry-and-clocks", "blocking-pops",
 	"expiring-fields", "lua-scripts", "streams", "databases", "subscribers", "key-events", "evicting-caches",
-	"sessions", "leaderless-reads", "contested-sessions", "mirrors", "troubled-mirrors", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
+	"sessions", "leaderless-reads", "quickest-replica", "contested-sessions", "mirrors", "troubled-mirrors", "transfers", "ordered-pipelines", "hot-queues", "uneven-memory",
 	"full-minorities", "full-minority-disks", "restricted-clients",
 	"small-thresholds", "small-logs", "working-memory", "heavy-writes",
 	"tiny-ceilings", "overloaded-clients", "drills", "store-bugs", "everything", Combined,

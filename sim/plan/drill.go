@@ -31,6 +31,8 @@ const (
 	DeadClients Drill = "dead-clients"
 	// BusyCatchUp lets a follower fetch a snapshot while writes continue.
 	BusyCatchUp Drill = "busy-catch-up"
+	// QuickestReplica changes the distances between a client and the replicas, and measures its session reads.
+	QuickestReplica Drill = "quickest-replica"
 )
 
 // The drills for clusters with a fixed map whose links have lanes. They move data over slow links.
@@ -104,7 +106,7 @@ var (
 	linkDrills  = []Drill{Burst, ParallelBursts, LongWrites, CatchUp, SlowReads, SlowMessages, StalledBurst}
 	fixedDrills = append([]Drill{
 		Divergence, Panic, StorePanic, DamagedMemory, EarlyCommands, LongReplies, ManyWaiters, SplitPops, Restarts, DeadClients,
-		BusyCatchUp,
+		BusyCatchUp, QuickestReplica,
 	}, linkDrills...)
 	fullDrills    = []Drill{FullGrowth, UnevenGrowth, FullReplacement, RuledGrowth, RuledReplacement}
 	elasticDrills = append([]Drill{
