@@ -289,6 +289,7 @@ CLIENT_LOAD = --reads linearizable,sequential --instances one,many --partitions 
 
 bench-client: build ## measure the Go client beside the Redis protocol, for the replication factors FACTORS
 	bin/understudy bench --client redis,go --replication-factor $(FACTORS) $(CLIENT_LOAD) $(FLAGS)
+	bin/understudy bench replicas
 
 bench-rivals:
 	$(GO) build -C cmd/internal/bench/etcd -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3

@@ -40,7 +40,7 @@ func newBench() *cobra.Command {
 	mirrors, _ := NewMirrors()
 	cmd.AddCommand(newCatchUp(), newRestart(), newRolling(), newFailover(), newReclaim(), newWriteCost(), newMemory(), newLarge(), newKeyspace(),
 		newMigration(), newArchive(), newBenchPartitions(), newGrowth(), newBudget(), newEviction(), newSoak(), newLatency(), newSweep(),
-		mirrors, newMirrorsHelper(), newWorkloadsTopic())
+		mirrors, newMirrorsHelper(), newReplicas(), newWorkloadsTopic())
 	return cmd
 }
 

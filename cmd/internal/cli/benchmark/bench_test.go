@@ -170,6 +170,7 @@ func TestMemoryBenchmarksRejectBadFlags(t *testing.T) {
 		"eviction --policy volatile-lru": "allkeys-lru",
 		"eviction --skew NaN":            "choose 0 to 2",
 		"mirrors --loads reads,nothing":  `"nothing": choose from reads,`,
+		"replicas --round-trip 0":        "1ms to 100ms",
 		"soak --duration 3m":             "fewer than four windows",
 		"soak --window 0":                "1s or more",
 	} {

@@ -70,7 +70,8 @@ var scenarioGroups = []struct {
 		"subscribers", "key-events", "long-outages",
 	}},
 	{"Sessions and replica reads", []string{
-		"short-sessions", "sessions", "leaderless-reads", "quickest-replica", "contested-sessions", "mirrors", "troubled-mirrors", "moving-mirrors",
+		"short-sessions", "sessions", "leaderless-reads", "quickest-replica", "contested-sessions",
+		"mirrors", "troubled-mirrors", "moving-mirrors",
 	}},
 	{"Transactions across partitions", []string{
 		"transfers", "ordered-pipelines", "hot-queues", "fallen-coordinators",
