@@ -1470,7 +1470,7 @@
 
 # Changes in place, and the cost of snapshots
 - id: QR01
-  bug: session reads do not prefer the nearest replica
+  bug: a router does not measure the latency of replicas
   scenarios: [quickest-replica]
   checks: [reads-find-quick-replicas]
 - id: QR02
