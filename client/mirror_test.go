@@ -294,3 +294,36 @@ func TestMirroredGetAllocatesOnlyItsValue(t *testing.T) {
 		t.Errorf("Get makes %v allocations", n)
 	}
 }
+
+func BenchmarkMirroredReads(b *testing.B) {
+	c, ctx := connect(), b.Context()
+	keys, values := make([]string, 1000), map[string]string{}
+	for i := range keys {
+		keys[i] = "{m}" + strconv.Itoa(i)
+		values[keys[i]] = strings.Repeat("x", 256)
+	}
+	must(0, c.MSet(ctx, values))
+	defer must(c.Mirror(ctx, "{m}")).Close()
+	run := func(name string, length func(s *client.Session, key string) int) {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			b.RunParallel(func(pb *testing.PB) {
+				s := c.Session(client.SessionConfig{AfterOwnWrites: true})
+				for i := 0; pb.Next(); i++ {
+					if n := length(s, keys[i%len(keys)]); n != 256 {
+						b.Errorf("read %d bytes", n)
+						return
+					}
+				}
+			})
+		})
+	}
+	run("Get", func(s *client.Session, key string) int {
+		value, _, _ := s.Get(ctx, key)
+		return len(value)
+	})
+	run("GetString", func(s *client.Session, key string) int {
+		value, _, _ := s.GetString(ctx, key)
+		return len(value)
+	})
+}

@@ -75,18 +75,18 @@ func (m *Mirror) Read(s *Session, keys []string, values []MirrorValue) MirrorOut
 	if interval, wanted := uint64(readInterval(s)), m.wantedInterval.Load(); wanted == 0 || interval < wanted {
 		m.wantedInterval.Store(interval)
 	}
-	r := m.newReader(s)
+	var r mirror.Reader
+	m.initReader(&r, s)
 	_, outcome := m.read(s, &r, keys, values)
 	return outcome
 }
 
-// newReader returns the reader for a command of a session that begins now.
-func (m *Mirror) newReader(s *Session) mirror.Reader {
-	r := mirror.Reader{Now: m.config.Now}
+// initReader prepares a reader for a command of a session that begins now. Returning a reader would copy it, which slows each read.
+func (m *Mirror) initReader(r *mirror.Reader, s *Session) {
+	r.Now = m.config.Now
 	if limit := s.config.MaxStaleness; limit > 0 {
 		r.Fresh, r.FreshUntil = true, m.config.Now()-limit
 	}
-	return r
 }
 
 func (m *Mirror) read(s *Session, r *mirror.Reader, keys []string, values []MirrorValue) (stamp uint64, outcome MirrorOutcome) {

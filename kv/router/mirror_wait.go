@@ -31,7 +31,8 @@ const mirrorPatience = 2 * farLatency
 
 func (a *Actor) submitMirrorRead(r *MirrorRead) {
 	m := r.Mirror
-	r.reader, r.place.value = m.newReader(r.Session), r
+	m.initReader(&r.reader, r.Session)
+	r.place.value = r
 	m.waiting.pushBack(&r.place)
 	a.timers.set(&r.timer, r, a.now+mirrorPatience)
 	if m.err == nil {
