@@ -46,7 +46,7 @@ also compares the reads with etcd and with the client-side cache of rueidis.`,
 	flags.IntVar(&f.Keys, "keys", 1000, "number of keys in a mirror, each with a value of 256 bytes")
 	flags.IntVar(&f.Rate, "rate", 1000, "operations per second of a paced writer or reader")
 	flags.IntVar(&f.Clients, "clients", 100, "number of clients with a mirror each, in the load writers")
-	flags.DurationVar(&f.Duration, "duration", 6*time.Second, "measurement time for each row of the report")
+	flags.DurationVar(&f.Duration, "duration", 5*time.Second, "measurement time for each row of the report")
 	flags.IntVar(&f.Rounds, "rounds", 4, "number of turns that --duration is divided into")
 	common.addProgram(cmd)
 	common.addCommon(cmd)
