@@ -54,7 +54,7 @@ type MirrorRow struct {
 	FromMemory float64 `json:"fromMemory,omitempty"`
 	Sent       float64 `json:"sent,omitempty"`
 	// NodeCores and MirrorCores are the CPU seconds per second of all nodes, and of the process with the other clients' mirrors.
-	NodeCores   float64 `json:"nodeCores"`
+	NodeCores   float64 `json:"nodeCores,omitempty"`
 	MirrorCores float64 `json:"mirrorCores,omitempty"`
 }
 

@@ -38,11 +38,11 @@ type mirrorLoad struct {
 	writePercent int  // of the readers' operations
 	traced       bool
 
-	writes               []turn
-	ages                 []time.Duration
-	allocations          uint64
-	sent, slow           int64
-	readerCPU, mirrorCPU float64
+	writes                        []turn
+	ages                          []time.Duration
+	allocations                   uint64
+	sent, slow                    int64
+	readerCPU, nodeCPU, mirrorCPU float64
 }
 
 // memoryBatch keeps the clock, which takes about as long as a read from memory, out of the measurement.
@@ -63,7 +63,7 @@ func (l *mirrorLoad) contender() contender {
 
 func (l *mirrorLoad) row(c Cell, all turn) MirrorRow {
 	operations, seconds := float64(all.operations), all.took.Seconds()
-	r := MirrorRow{Load: l.name, Cell: c, NodeCores: all.cpu / seconds, MirrorCores: l.mirrorCPU / seconds}
+	r := MirrorRow{Load: l.name, Cell: c, NodeCores: l.nodeCPU / seconds, MirrorCores: l.mirrorCPU / seconds}
 	r.Allocations, r.ReaderCPU = float64(l.allocations)/operations, l.readerCPU/operations*1e9
 	r.Age = quantile(slices.Sorted(slices.Values(l.ages)), 0.99)
 	if l.writeRate > 0 {
@@ -217,6 +217,9 @@ func (f *Mirrors) prepareWriters(ctx context.Context, l *mirrorLoad, d time.Dura
 		if others, err = f.startHelper(ctx, l.target, helperJob{Keys: l.keys, Mirrors: f.Clients, Prefix: l.mirrored}); err != nil {
 			return nil, err
 		}
+		if _, _, err := l.target.awaitIdle(ctx, idleTimeout); err != nil { // the loads leave garbage behind
+			return nil, err
+		}
 	}
 	w, err := dialWriter(ctx, l.target.cluster, l.keys, l.callers, l.writeRate, f.newVersions())
 	if err != nil {
@@ -224,7 +227,9 @@ func (f *Mirrors) prepareWriters(ctx context.Context, l *mirrorLoad, d time.Dura
 	}
 	_, err = w.loop(ctx).runFor(min(libraryWarmUp, d))
 	return func() (turn, error) {
+		used := l.target.cluster.CPU() // the turn's own figure would include the final check of the mirrors
 		t, err := w.loop(ctx).runFor(d)
+		l.nodeCPU += (l.target.cluster.CPU() - used).Seconds()
 		l.writes = append(l.writes, turn{operations: t.operations, took: t.took})
 		if err != nil || others == nil {
 			return t, err
