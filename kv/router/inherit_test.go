@@ -25,7 +25,7 @@ var inheritedBy = [childRoleCount]string{
 var neverInherited = map[string]string{
 	"it describes the call's own operations":          "Ops Assumes Series Block Repeats bytes args prepared",
 	"it has done its work before there is a child":    "ByPartition Imports Unreserved",
-	"it leads to whoever has made the call":           "Done NeedsRoom NeedsDivision Parked Popping client whole ticket kind",
+	"it leads to whoever has made the call":           "Done NeedsRoom NeedsDivision Parked Popping client whole ticket kind noticeID",
 	"it is an outcome":                                "Results Stamp Followed Contended Err Errs Repeated attempts changedAt",
 	"it says where the call is":                       "actor stage queue dependent partition streamPlace request",
 	"it belongs to the call's own waits":              "deadline blockedAt obstacle extensions waitReason announcements",
