@@ -68,6 +68,7 @@ type poller struct {
 	askedAt   time.Duration // when the last read began
 	roundTrip time.Duration // how long the last read took, or never if it has not completed the partition's pages
 	pausedTo  time.Duration // after a failure
+	turnAt    time.Duration // when the [follow.Page.Pause] ends
 }
 
 // A pollUrgency says when a poller needs its next page.
@@ -156,9 +157,10 @@ func (f *poller) schedule() {
 	case f.next == pollNow:
 		interval = 0
 	case f.next == pollSoon, f.wantedStamp() > m.keys.Closed(f.partition):
-		interval = busyInterval
-	case m.isRead():
-		interval = m.interval
+		interval = max(busyInterval, f.turnAt-f.askedAt)
+	}
+	if m.isRead() {
+		interval = min(interval, m.interval)
 	}
 	if due := max(f.askedAt+interval, f.pausedTo); due > a.now {
 		a.timers.set(&f.timer, f, due)
@@ -218,7 +220,7 @@ func (f *poller) finish(c *Call, askedAt time.Duration) {
 		m.end(m.newError(Invalid, err))
 		return
 	}
-	f.cursor = slices.Clone(page.Cursor)
+	f.cursor, f.turnAt = slices.Clone(page.Cursor), m.actor.now+page.Pause
 	switch {
 	case !page.Complete:
 		f.next = pollNow

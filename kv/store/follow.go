@@ -51,6 +51,7 @@ func (s *Store) follow(o *Op) Result {
 	}
 	page, visits := list.Read(o.Value, followedState{s}, s.stamp, s.scale)
 	page.Layout, page.Time = s.Layout(), s.env.Now
+	list.Pace(&page, o.Value)
 	encoded := page.AppendTo(nil)
 	s.steps += uint64(stepsPerOperation*(1+len(page.Items))/2 + visits + len(encoded)/bytesPerStep)
 	if page.Reset && !s.metLock {

@@ -177,11 +177,8 @@ func holders(prefix string, l ring.Layout) []int {
 }
 
 func holdersUnder(prefix string, count int, rules ring.Rules) (partitions []int) {
-	if rule, matches := rules.Match([]byte(prefix)); matches {
-		return []int{ring.Partition(rule.Slot, count)}
-	}
-	if ring.HasTag([]byte(prefix)) { // no rule is longer than this prefix and overlaps it, because rules have no tags
-		return []int{ring.Partition(ring.Slot([]byte(prefix)), count)}
+	if p, isSole := follow.SoleHolder(prefix, count, rules); isSole {
+		return []int{p}
 	}
 	for p := range count {
 		partitions = append(partitions, p)

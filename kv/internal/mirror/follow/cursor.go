@@ -1,6 +1,10 @@
 package follow
 
-import "github.com/understudy-kv/understudy/raft/field"
+import (
+	"time"
+
+	"github.com/understudy-kv/understudy/raft/field"
+)
 
 // A cursor says what a mirror has received. It names only stamps and keys, so it means the same at every replica. Its keys are
 // encoded without the prefix, so that a forged cursor cannot lead to other keys.
@@ -13,7 +17,11 @@ type cursor struct {
 	// isLoading says that the mirror has only the keys before nextScanned.
 	isLoading   bool
 	nextScanned string
+	// turn is when the mirror should read again, since the Unix epoch. Only [List.Pace] encodes it.
+	turn time.Duration
 }
+
+const turnField = 4
 
 func (c *cursor) encode(prefix string) []byte {
 	b := field.AppendFixed64(nil, 1, c.stamp)
@@ -38,6 +46,8 @@ func decodeCursor(b []byte, prefix string) (c cursor, ok bool) {
 			c.isBehind, lastChanged = true, r.Bytes()
 		case 3:
 			c.isLoading, nextScanned = true, r.Bytes()
+		case turnField:
+			c.turn = time.Duration(r.Fixed64())
 		}
 	}
 	if c.isBehind {

@@ -240,7 +240,7 @@ func FuzzCursor(f *testing.F) {
 func FuzzDecodePage(f *testing.F) {
 	layout := ring.Layout{Number: 3, Count: 1, Next: 2, Until: "k"}
 	items := []Item{{Key: []byte("k"), Content: String, Value: []byte("v"), Version: 2, Deadline: 3, UnchangedUntil: 1}, {Version: 1}}
-	for _, p := range []Page{{}, {Reset: true, Items: items, Layout: layout}, {Complete: true, Quiet: true, Cursor: []byte("c"), Layout: layout, Time: 5}} {
+	for _, p := range []Page{{}, {Reset: true, Items: items, Layout: layout}, {Complete: true, Quiet: true, Cursor: []byte("c"), Layout: layout, Time: 5, Pause: MaxPause}} {
 		if decoded, err := DecodePage(p.AppendTo(nil)); p.Layout.Count > 0 && (err != nil || !reflect.DeepEqual(decoded, p)) {
 			f.Errorf("%+v is decoded as %+v: %v", p, decoded, err)
 		}

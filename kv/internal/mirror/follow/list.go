@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A List holds the recent changes of the keys with one prefix in one database. All mirrors of that prefix share it.
@@ -18,7 +19,8 @@ type List struct {
 	bytes   int    // the memory of changes
 	since   uint64 // every later change is listed
 
-	lockedAt uint64 // the stamp of the last step that may write one of its keys
+	nextTurn time.Duration // see [List.Pace]
+	lockedAt uint64        // the stamp of the last step that may write one of its keys
 	db       uint8
 	idle     uint8 // the number of sweeps since its last read
 	awaited  bool  // it has not changed since a quiet page
@@ -32,7 +34,7 @@ type change struct {
 }
 
 // The memory of a list and of a change, without their keys. It includes the unused capacity of slices.
-const listBytes, changeBytes = 144, 56
+const listBytes, changeBytes = 152, 56
 
 // ID identifies the list in [Lists.TakeChanged]. It is never zero.
 func (l *List) ID() uint64 { return l.id }

@@ -5,6 +5,7 @@ package follow
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/understudy-kv/understudy/raft/field"
 	"github.com/understudy-kv/understudy/ring"
@@ -32,6 +33,8 @@ type Page struct {
 	Layout ring.Layout
 	// Time is the later of the replica's wall clock and the log's clock, in milliseconds of Unix time.
 	Time int64
+	// Pause is how long the mirror should wait before its next read, unless a session needs that read.
+	Pause time.Duration
 }
 
 // An Item is the state of one key.
@@ -76,6 +79,7 @@ func (p *Page) AppendTo(b []byte) []byte {
 		bytes += p.Items[i].bytes()
 	}
 	b = slices.Grow(b, bytes)
+	b = field.AppendNumber(b, 8, uint64(p.Pause.Microseconds()))
 	var item []byte
 	for i := range p.Items {
 		item = p.Items[i].appendTo(item[:0])
@@ -116,6 +120,8 @@ func DecodePage(b []byte) (Page, error) {
 			p.Time = readTime(&r)
 		case 7:
 			p.Items = append(p.Items, readItem(&r))
+		case 8:
+			p.Pause = time.Duration(r.Int(int(MaxPause/time.Microsecond))) * time.Microsecond
 		}
 	}
 	r.Check(p.Layout.Count > 0)
