@@ -1422,7 +1422,7 @@
 - id: MI01
   bug: a mirror answers a session that is ahead of the closed stamp
   scenarios: [mirrors]
-  checks: [sequential-consistency]
+  checks: [sequential-consistency, mirror-reads-follow-changes]
 - id: MI02
   bug: a leader answers a mirror while a round has locked its keys
   scenarios: [mirrors]

@@ -160,6 +160,7 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 		WrongClocks:      len(p.Clocks) > 0 || slices.ContainsFunc(p.Strikes, changesClock),
 		Planned:          p.Planned,
 		LongKeys:         p.Work.LongKeys,
+		Mirrors:          p.Work.Mirrors > 0,
 		Static:           !p.Elastic.Enabled(),
 		Sharded:          !p.Elastic.Enabled() && p.Cluster.Partitions > 1,
 		LargeBytes:       2 * cmp.Or(p.Limits.Message, productionPieceBytes),

@@ -83,7 +83,7 @@ var workloads = []workloadKind{
 	{name: "caches", run: caches.Run, needs: []need{newestLevel}, wanted: testsCaches},
 	{
 		name: "replicas", run: replicas.Run, needs: []need{newestLevel},
-		wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 },
+		wanted: func(p plan.Plan) bool { return p.Work.Sessions >= 0.5 || p.Work.Mirrors > 0 },
 	},
 	{
 		name: "users", run: users.Run, needs: []need{newestLevel, directoryGroup},

@@ -99,6 +99,8 @@ type Conditions struct {
 	StrictCluster bool
 	// LongKeys is the share of keys whose names should exceed 16 KiB.
 	LongKeys float64
+	// Mirrors is set if Go clients should also read through mirrors.
+	Mirrors bool
 	// Simulated is set if no time passes while a client computes.
 	Simulated bool
 	// Calm is set if the run has no faults and no stalls. Only a simulation can guarantee that.

@@ -52,6 +52,10 @@ func Run(w *driver.Workload) {
 		r.spawn(w, driver.Options{ReplicaPort: true}, (*replicaClient).work)
 	}
 	r.spawn(w, driver.Options{}, (*replicaClient).writeAndRead)
+	if w.Conditions.Mirrors && w.GoClient != nil {
+		w.Spawn(driver.Options{}, incrementCounters)
+		w.Spawn(driver.Options{}, readMirrored)
+	}
 	// An announcement makes all reads of its node fresh, which would hide stale reads. So in half of the runs they begin late.
 	quietTime := driver.Pick(w.Rand, []time.Duration{0, w.Duration * 3 / 4})
 	w.SleepUnless(quietTime, w.Stopped)
