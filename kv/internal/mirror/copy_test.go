@@ -189,6 +189,14 @@ func TestMoveIsNoChange(t *testing.T) {
 	}
 }
 
+func TestValueOfAFormerPartitionIsNoEarlierValue(t *testing.T) {
+	s := load(t, two, "a", "b")
+	s.layout = ring.Layout{Number: 1, Count: 2, Next: 1, Until: "z"} // "a" was deleted before its range moved
+	s.complete(0, 20)
+	s.complete(0, 30, put("a", "new", 30))
+	s.read(20, "new at 30", "a")
+}
+
 func TestAgeCoversMovingKeys(t *testing.T) {
 	s := load(t, two, "a", "b")
 	s.now = time.Second

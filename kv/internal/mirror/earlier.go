@@ -27,6 +27,8 @@ func (c *Copy) keepEarlier(p *part, key string, s *state, unchangedUntil uint64,
 	old := c.keys[key]
 	if old == nil {
 		old = &state{content: follow.Absent, since: p.absentSince}
+	} else if int(old.partition) != p.number { // the key was removed before it moved, which its former partition has yet to report
+		return
 	}
 	old.until = p.closed
 	if old.deadline == 0 { // the log's clock can remove a key without changing it
