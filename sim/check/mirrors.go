@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -138,9 +139,7 @@ func (v *MirrorView) place(names []string, completeUntil time.Duration) bool {
 		return v.refuse(names, floor, completeUntil)
 	}
 	for _, name := range names {
-		if v.floors[name] != at {
-			v.floors[name], v.shown[name] = at, v.search([]string{name}, v.shown[name])
-		}
+		v.floors[name], v.shown[name] = at, v.search([]string{name}, v.shown[name])
 	}
 	return true
 }
@@ -150,7 +149,7 @@ func (v *MirrorView) search(names []string, floor raft.Stamp) raft.Stamp {
 	for at := floor; at != noChange; {
 		state, next := v.check.keys.stateAt(names, at)
 		matching := 0
-		for matching < len(names) && v.shows(names[matching], state[matching]) {
+		for matching < len(names) && (v.shows(names[matching], state[matching]) || v.lingers(names[matching], at)) {
 			matching++
 		}
 		if matching == len(names) {
@@ -168,6 +167,14 @@ func (v *MirrorView) shows(name string, c cell) bool {
 		return exists && value == v.ValueOf(c.value)
 	}
 	return !exists || c.kind == sketchKey // the model lacks the bytes of a HyperLogLog
+}
+
+// lingers reports whether a cell has expired by a stamp, and the watcher still has its last value. A store removes expired keys over
+// several entries, and a watcher learns of each key when it is removed.
+func (v *MirrorView) lingers(name string, at raft.Stamp) bool {
+	all := v.check.keys[name]
+	n := sort.Search(len(all), func(i int) bool { return all[i].stamp > at })
+	return n > 1 && all[n-1].expired && v.shown[name] < all[n-1].stamp && v.shows(name, all[n-2].cell)
 }
 
 // refuse reports the weakest guarantee that the values of some cells break.

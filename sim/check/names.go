@@ -100,7 +100,7 @@ const (
 	//
 	// After each batch, the watcher's keys of each partition are a state of that partition, and no earlier state than before. So
 	// it gets no value that never existed, and no deletion that never happened. A key that may have moved within the mirror's age
-	// is judged by itself. A watcher is woken whenever it has something to take.
+	// is judged by itself, and the expiry of a key may be reported after later changes. A watcher is woken whenever it has something to take.
 	MirrorChangesTrue = "mirror-changes-are-true"
 	// MirrorAgeTrue: a mirror has every write that was committed longer ago than the age that it reports.
 	MirrorAgeTrue = "mirror-age-is-true"

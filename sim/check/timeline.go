@@ -33,6 +33,7 @@ type keyState struct {
 	stamp     raft.Stamp
 	cell      cell
 	committed time.Duration // the simulated time at which the change was committed
+	expired   bool          // the key has reached its deadline
 }
 
 // An appliedEntry records an entry's stamp, and when the entry was first applied.
@@ -79,7 +80,7 @@ func (t *timeline) set(key string, stamp raft.Stamp, c cell) {
 	if t.keys[key] == nil {
 		t.names = append(t.names, key)
 	}
-	t.keys[key] = append(t.keys[key], keyState{stamp, c, t.now()})
+	t.keys[key] = append(t.keys[key], keyState{stamp: stamp, cell: c, committed: t.now()})
 	t.expiring = slices.DeleteFunc(t.expiring, func(other string) bool { return other == key })
 	if c.expires() || slices.ContainsFunc(c.elements, element.expires) {
 		t.expiring = append(t.expiring, key)
@@ -145,6 +146,7 @@ func (t *timeline) expire(stamp raft.Stamp, now time.Duration, chosen func(key s
 			heldUp = true
 		case gone:
 			t.set(key, stamp, cell{})
+			t.keys[key][len(t.keys[key])-1].expired = true
 			t.lingering++
 		default:
 			t.set(key, stamp, rest)

@@ -73,6 +73,8 @@ func (r *run) hasMirrors() bool {
 // checkMirrorsHealed checks the mirrors that have outlasted the faults, and then new mirrors in a calm cluster.
 func (r *run) checkMirrorsHealed() {
 	if r.hasMirrors() {
+		r.excuses(exempt.SteadyDrill, r.plan.Network.Tail > 0)
+		r.endOutliers()
 		r.checkMirrorsEqualStore()
 		r.checkReadsFromMemory()
 		r.checkMirrorsRevoked()
