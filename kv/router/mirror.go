@@ -152,17 +152,16 @@ func (m *Mirror) Watch(changed func()) *MirrorWatcher {
 // Take returns all strings at its first call, and then the changes since the last call, in the order of their keys. It fails once the
 // mirror has ended.
 func (w *MirrorWatcher) Take() ([]MirrorChange, error) {
-	changes, err := w.takeUnsorted()
-	mirror.Sort(changes)
-	return changes, err
+	batch, err := w.takeBatch()
+	return batch.Changes(), err
 }
 
-func (w *MirrorWatcher) takeUnsorted() ([]MirrorChange, error) {
+func (w *MirrorWatcher) takeBatch() (mirror.Batch, error) {
 	m := w.mirror
 	m.lock.Lock()
 	defer m.lock.Unlock()
 	if m.err != nil {
-		return nil, m.err
+		return mirror.Batch{}, m.err
 	}
 	return m.keys.Take(w.watcher), nil
 }

@@ -19,6 +19,7 @@ import (
 type Copy struct {
 	prefix string
 	keys   map[string]*state
+	isOpen bool   // it has been loaded, so sessions and watchers may use it
 	newest uint64 // the highest state.since so far
 
 	layout        ring.Layout   // the newest of any page
@@ -62,9 +63,10 @@ type part struct {
 	askedAt     time.Duration // no write is missing that was acknowledged before this time
 	time        int64         // the [follow.Page.Time] that the leader had at askedAt or later
 
-	staged  map[string]*state // nil unless pages wait for a complete page
-	load    uint32            // counts the loads
-	loading bool
+	staged      map[string]*state // nil unless pages wait for a complete page
+	load        uint32            // counts the loads
+	loading     bool
+	unconfirmed int // how many of its keys the current load has yet to report
 }
 
 // New returns an empty copy. The layout must be committed, and may be outdated.
@@ -80,9 +82,12 @@ func (c *Copy) Partitions() []int { return c.followed }
 // Layout returns the newest layout that the copy has seen.
 func (c *Copy) Layout() ring.Layout { return c.layout }
 
-// IsLoaded reports whether the copy has every key. A key that has left a partition before its load is missing until the key's new
+// IsLoaded reports whether the first load is complete. Until then, the copy must not be read or watched.
+func (c *Copy) IsLoaded() bool { return c.isOpen }
+
+// hasAllKeys reports whether the copy has every key. A key that has left a partition before its load is missing until the key's new
 // partition has caught up with that load.
-func (c *Copy) IsLoaded() bool {
+func (c *Copy) hasAllKeys() bool {
 	return !slices.ContainsFunc(c.followed, func(p int) bool { return c.parts[p].closed == 0 || c.parts[p].layout < c.loadLayout })
 }
 
@@ -147,6 +152,9 @@ func (c *Copy) adoptLayout(l ring.Layout) {
 			continue
 		}
 		c.takeStaged(left)
+		if left.keys == 0 {
+			continue
+		}
 		for _, key := range c.keysOf(left, func(*state) bool { return true }) {
 			c.markInTransit(left, key)
 		}
@@ -155,9 +163,6 @@ func (c *Copy) adoptLayout(l ring.Layout) {
 
 // keysOf returns the chosen keys of a part, in no particular order.
 func (c *Copy) keysOf(p *part, chosen func(*state) bool) (keys []string) {
-	if p.keys == 0 {
-		return nil
-	}
 	for key, s := range c.keys { // any order: the callers treat each key by itself
 		if int(s.partition) == p.number && chosen(s) {
 			keys = append(keys, key)

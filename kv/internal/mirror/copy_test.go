@@ -72,9 +72,7 @@ func (s *script) read(position uint64, want string, keys ...string) {
 
 func (s *script) changes(want ...Change) {
 	s.t.Helper()
-	got := s.Take(s.watcher)
-	Sort(got)
-	if !slices.Equal(got, want) {
+	if got := s.Take(s.watcher).Changes(); !slices.Equal(got, want) {
 		s.t.Errorf("got the changes %+v, want %+v", got, want)
 	}
 }

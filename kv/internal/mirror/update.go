@@ -32,11 +32,11 @@ func (c *Copy) Update(partition int, a *Answer, now time.Duration, isRead bool) 
 	if a.Reset {
 		c.takeStaged(p)
 		p.load++
-		p.loading = true
+		p.loading, p.unconfirmed = true, p.keys
 	}
 	isFinal := a.Complete && a.Layout.Number == c.layout.Number
 	if !isFinal || p.loading || p.staged != nil {
-		c.stage(p, a.Items)
+		c.stage(p, a)
 		if !isFinal {
 			return false
 		}
@@ -52,6 +52,7 @@ func (c *Copy) Update(partition int, a *Answer, now time.Duration, isRead bool) 
 		c.noteAbsence(p, a.Stamp)
 	}
 	p.closed, p.layout, p.askedAt, p.time, p.loading = max(a.Closed, 1), a.Layout.Number, a.AskedAt, a.Time, false
+	c.isOpen = c.isOpen || c.hasAllKeys()
 	c.advanceCompleteUntil()
 	c.trimEarlier(now)
 	return true
@@ -64,25 +65,44 @@ func (p *part) newState(it *follow.Item) *state {
 }
 
 // stage keeps items until their partition's pages are complete. A load only marks the keys that have not changed, so it needs
-// little memory after a failover.
-func (c *Copy) stage(p *part, items []follow.Item) {
+// little memory after a failover. The first load stores new keys at once, because committing millions of them would hold up the router.
+func (c *Copy) stage(p *part, a *Answer) {
 	if p.staged == nil {
 		p.staged = map[string]*state{}
 	}
-	for i := range items {
-		it := &items[i]
+	isFirstLoad := !c.isOpen && p.closed == 0 && a.Layout.Number == c.layout.Number
+	for i := range a.Items {
+		it := &a.Items[i]
 		staged, known := p.staged[string(it.Key)], c.keys[string(it.Key)]
 		if p.loading && staged == nil && known != nil && known.matches(p, it) {
-			known.load = p.load
+			p.confirm(known)
 			continue
 		}
 		key, s := string(it.Key), p.newState(it)
+		if isFirstLoad && staged == nil && known == nil && s.content != follow.Absent {
+			c.set(p, key, s, a.Time)
+			continue
+		}
 		if staged != nil {
 			c.stagedBytes -= staged.bytes(key)
 		}
 		p.staged[key] = s
 		c.stagedBytes += s.bytes(key)
 	}
+}
+
+// confirm notes that the current load need not remove a state of the part.
+func (p *part) confirm(s *state) {
+	if s.load != p.load {
+		s.load = p.load
+		p.unconfirmed--
+	}
+}
+
+// disown stops counting a state of the part.
+func (p *part) disown(s *state) {
+	p.confirm(s)
+	p.keys--
 }
 
 func (s *state) matches(p *part, it *follow.Item) bool {
@@ -105,11 +125,12 @@ func (c *Copy) commitStaged(p *part, a *Answer) {
 	for key, s := range c.takeStaged(p) { // any order: each key is treated by itself
 		c.commit(p, key, s, a.Time)
 	}
-	if !p.loading {
+	if p.unconfirmed == 0 {
 		return
 	}
+	absent := p.newState(&follow.Item{Content: follow.Absent, Version: a.Stamp})
 	for _, key := range c.keysOf(p, func(s *state) bool { return s.load != p.load }) {
-		c.commit(p, key, p.newState(&follow.Item{Content: follow.Absent, Version: a.Stamp}), a.Time)
+		c.commit(p, key, absent, a.Time)
 	}
 }
 
@@ -158,7 +179,7 @@ func (c *Copy) set(p *part, key string, s *state, time int64) {
 func (c *Copy) release(key string, s *state) {
 	c.bytes -= s.bytes(key)
 	if s.partition != noPartition {
-		c.parts[s.partition].keys--
+		c.parts[s.partition].disown(s)
 	}
 }
 
@@ -169,8 +190,9 @@ func (c *Copy) noteAbsence(p *part, stamp uint64) {
 
 // markInTransit notes that a key has left p. It stays in the copy, so that watchers do not see a move as a removal.
 func (c *Copy) markInTransit(p *part, key string) {
-	c.keys[key].partition = noPartition
-	p.keys--
+	s := c.keys[key]
+	p.disown(s)
+	s.partition = noPartition
 	c.inTransit = append(c.inTransit, key)
 }
 

@@ -30,6 +30,7 @@ type Watcher struct {
 // A pendingKey is a key whose value the owner of a watcher lacks.
 type pendingKey struct {
 	taken   *state // what the owner has seen, or nil
+	current *state
 	expired bool
 }
 
@@ -52,31 +53,49 @@ func (c *Copy) WakeWatchers() {
 	}
 }
 
-// Take returns all strings at its first call, and then what has changed since the last call. The caller has to [Sort] the changes.
-// From then on, no session reads an older value than they have.
-func (c *Copy) Take(w *Watcher) (changes []Change) {
-	if w.pending == nil {
-		for key, s := range c.keys { // any order: see Sort
-			if s.isString() {
-				changes = append(changes, s.change(key))
-			}
+// A Batch is what a watcher has taken. Turning it into changes needs no access to the copy, so no reader has to wait for that.
+type Batch struct {
+	all     []keyState
+	changed map[string]pendingKey
+}
+
+type keyState struct {
+	key string
+	*state
+}
+
+// Take returns all keys at its first call, and then what has changed since the last call. From then on, no session reads an older
+// value than the batch has.
+func (c *Copy) Take(w *Watcher) (b Batch) {
+	switch {
+	case w.pending == nil:
+		b.all = make([]keyState, 0, len(c.keys))
+		for key, s := range c.keys { // any order: Changes sorts them
+			b.all = append(b.all, keyState{key, s})
+		}
+	case len(w.pending) == 0:
+		return b
+	}
+	b.changed, w.pending = w.pending, map[string]pendingKey{}
+	c.forgetEarlier()
+	return b
+}
+
+// Changes returns the changes of the batch, in the order of their keys.
+func (b Batch) Changes() []Change {
+	changes := make([]Change, 0, len(b.all)+len(b.changed))
+	for _, k := range b.all {
+		if k.isString() {
+			changes = append(changes, k.change(k.key))
 		}
 	}
-	for key, pending := range w.pending { // any order: see Sort
-		change := c.keys[key].change(key)
+	for key, pending := range b.changed { // any order: sorted below
+		change := pending.current.change(key)
 		change.Expired = pending.expired
 		changes = append(changes, change)
 	}
-	if len(changes) > 0 || w.pending == nil {
-		w.pending = map[string]pendingKey{}
-		c.forgetEarlier()
-	}
-	return changes
-}
-
-// Sort orders changes by key. It is separate from [Copy.Take], so that no reader has to wait for it.
-func Sort(changes []Change) {
 	slices.SortFunc(changes, func(a, b Change) int { return strings.Compare(a.Key, b.Key) })
+	return changes
 }
 
 // note records that a key's state s replaces old, which may be nil, at a [follow.Page.Time].
@@ -92,6 +111,7 @@ func (w *Watcher) note(key string, old, s *state, time int64) {
 		delete(w.pending, key)
 		return
 	}
+	pending.current = s
 	pending.expired = s.content == follow.Absent && old.deadline != 0 && old.deadline < time
 	w.pending[key] = pending
 	if !isPending && len(w.pending) == 1 {
@@ -115,7 +135,6 @@ func looksSame(a, b *state) bool {
 	return b.content == follow.String && a.text == b.text
 }
 
-// change accepts nil.
 func (s *state) change(key string) Change {
 	if !s.isString() {
 		return Change{Key: key, Deleted: true}
