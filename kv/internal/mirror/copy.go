@@ -173,16 +173,16 @@ func (c *Copy) keysOf(p *part, chosen func(*state) bool) (keys []string) {
 
 // holders returns the partitions that may hold keys with a prefix, in ascending order.
 func holders(prefix string, l ring.Layout) []int {
-	partitions := holdersUnder(prefix, l.Count, l.Rules)
+	partitions := holdersUnder(prefix, l.Count)
 	if l.Changing() {
-		partitions = append(partitions, holdersUnder(prefix, l.Next, l.NextRules)...)
+		partitions = append(partitions, holdersUnder(prefix, l.Next)...)
 	}
 	slices.Sort(partitions)
 	return slices.Compact(partitions)
 }
 
-func holdersUnder(prefix string, count int, rules ring.Rules) (partitions []int) {
-	if p, isSole := follow.SoleHolder(prefix, count, rules); isSole {
+func holdersUnder(prefix string, count int) (partitions []int) {
+	if p, isSole := follow.SoleHolder(prefix, count); isSole {
 		return []int{p}
 	}
 	for p := range count {

@@ -247,7 +247,8 @@ func TestHolders(t *testing.T) {
 		{"{a", ring.Layout{Count: 3}, []int{0, 1, 2}},
 		{"{a}", ring.Layout{Count: 3}, []int{2}},
 		{"{a}", ring.Layout{Count: 1, Next: 3}, []int{0, 2}},
-		{"jobs:1", ring.Layout{Count: 3, Rules: rules}, []int{2}},
+		{"jobs:1", ring.Layout{Count: 3, Rules: rules}, []int{0, 1, 2}}, // a key may continue with a tag
+		{"jobs:{b}", ring.Layout{Count: 3, Rules: rules}, []int{0}},
 		{"jobs", ring.Layout{Count: 3, Rules: rules}, []int{0, 1, 2}},
 	} {
 		if got := holders(c.prefix, c.layout); !slices.Equal(got, c.want) {

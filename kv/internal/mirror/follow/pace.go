@@ -30,7 +30,7 @@ func (l *List) Pace(page *Page, encoded []byte) {
 			return
 		}
 		factor := time.Duration(min(page.Layout.Span(), maxTurnFactor))
-		if _, isSole := SoleHolder(l.prefix, page.Layout.Count, page.Layout.Rules); isSole {
+		if _, isSole := SoleHolder(l.prefix, page.Layout.Count); isSole {
 			factor = 1
 		}
 		turn = min(max(l.nextTurn, now), now+MaxPause)
@@ -41,12 +41,9 @@ func (l *List) Pace(page *Page, encoded []byte) {
 	}
 }
 
-// SoleHolder returns the partition that holds all keys with a prefix, if a count and its rules have one.
-func SoleHolder(prefix string, count int, rules ring.Rules) (partition int, isSole bool) {
+// SoleHolder returns the partition that holds all keys with a prefix, if a count has one. A prefix rule gives no such partition,
+// because it does not apply to the keys that have a hash tag after the prefix.
+func SoleHolder(prefix string, count int) (partition int, isSole bool) {
 	key := []byte(prefix)
-	if rule, matches := rules.Match(key); matches {
-		return ring.Partition(rule.Slot, count), true
-	}
-	// No longer rule overlaps a prefix with a tag, because rules have no tags.
 	return ring.Partition(ring.Slot(key), count), count == 1 || ring.HasTag(key)
 }
