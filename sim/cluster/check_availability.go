@@ -151,8 +151,8 @@ func (r *run) watchService() {
 	if len(r.absent) == 0 || len(r.threads) == 0 { // the program that uses a live cluster checks its own clients
 		return
 	}
-	if r.monitor.healed && r.excuses(exempt.StallingLinks, r.linksStall()) {
-		r.endOutliers()
+	if r.monitor.healed {
+		r.endStalls()
 	}
 	period := &servicePeriod{
 		from: r.world.Now(), steady: r.steadyLimit(), usual: r.usualPause(), slow: r.slowCalls(), checkedAfter: serviceLimit,
@@ -172,6 +172,13 @@ func (r *run) watchService() {
 		period.checkedAfter = containLimit
 	}
 	r.world.After(period.checkedAfter, poll)
+}
+
+// endStalls ends the late packets if they keep cutting the links.
+func (r *run) endStalls() {
+	if r.excuses(exempt.StallingLinks, r.linksStall()) {
+		r.endOutliers()
+	}
 }
 
 // linksStall reports whether a late packet holds up all later packets for an election timeout, on average. That keeps

@@ -269,9 +269,10 @@ var (
 		Manual: "cluster.md#catch-up",
 	})
 	StallingLinks = simulator(Row{
-		Name: "stalling-links", Checks: "availability status-is-true",
+		Name: "stalling-links", Checks: "availability status-is-true memory-is-limited clients-rest-too terms-at-rest groups-rest",
 		Reason: "On an ordered link, a very late packet holds up all heartbeats, so no majority is healthy. Such delays end before the " +
-			"status is checked. They end before the last check of availability if they average a second.",
+			"status is checked. If they average a second, they keep causing elections. They then end before the last check of " +
+			"availability, or at the latest before the memory limit and the idle cluster are checked.",
 		Manual: "guarantees.md#availability",
 	})
 	NewCluster = simulator(Row{
