@@ -236,6 +236,9 @@ func (c *Contract) EntryApplied(g Group, e raft.Entry, reply []byte) {
 	}
 	id := c.idOf(g, run.Session)
 	cmd := c.command(id)
+	if answer.Verdict == store.Invalid && isValidJoin(run) {
+		c.replay(g, e, run.Ops, store.Reply{}) // only its upload is invalid, so its entry has let time pass
+	}
 	run.Ops = c.joined(id, run.Ops)
 	if cmd.index == 0 && answer.Verdict != store.Denied {
 		c.replay(g, e, run.Ops, answer)
@@ -303,6 +306,10 @@ func withoutRules(ops []store.Op) []store.Op {
 		ops[i].Rules = ""
 	}
 	return ops
+}
+
+func isValidJoin(c store.Command) bool {
+	return len(c.Ops) == 1 && c.Ops[0].Kind == store.Join && c.Validate() == nil
 }
 
 // replay passes a valid command on to [Sequential].
