@@ -407,8 +407,8 @@ var (
 		Reason: "Groups need not rest while an absent node is running, because it keeps asking for votes.",
 	})
 	DeadMemberHoldsLevel = simulator(Row{
-		Name: "dead-member-holds-level", Checks: "moves-end users-are-served",
-		Reason: "A dead member may keep the feature level low. If the plan needs the level, the simulated operator removes that member.",
+		Name: "dead-member-holds-level", Checks: "moves-end users-are-served mirrors-converge mirrors-answer",
+		Reason: "A dead member may keep the feature level too low for users or mirrors. If the plan needs the level, the simulated operator removes that member.",
 		Manual: "upgrading.md#upgrade-a-cluster",
 	})
 	SuspectAfterHealing = simulator(Row{
