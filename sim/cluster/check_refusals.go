@@ -23,7 +23,7 @@ import (
 // explains a refusal ([exempt.RefusedWrite]). A nil shortageWatch explains nothing.
 type shortageWatch struct {
 	run *run
-	// sizes has each replica's size after its last entry. A replica that is behind may hold data that is already deleted.
+	// sizes has each replica's size after its last entry or restore. A replica that is behind may hold data that is already deleted.
 	sizes map[replicaID]dataSize
 	// committed has the size of each group after its last entry.
 	committed map[check.Group]dataSize
@@ -61,8 +61,8 @@ func (r *run) watchShortages() {
 	})
 }
 
-// applied is called after a replica of a partition has applied an entry.
-func (w *shortageWatch) applied(m *observedMachine, isFirst bool) {
+// stateChanged is called after a replica of a partition has applied an entry or restored a snapshot.
+func (w *shortageWatch) stateChanged(m *observedMachine, isFirst bool) {
 	if w == nil {
 		return
 	}

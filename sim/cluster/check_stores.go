@@ -119,7 +119,7 @@ func (m *observedMachine) endEntry(e raft.Entry, result []byte) {
 	case m.group != check.DirectoryGroup:
 		m.monitor.contract.EntryApplied(m.group, e, result)
 		m.checkBackgroundWork(e, result, first)
-		m.monitor.shortages.applied(m, first)
+		m.monitor.shortages.stateChanged(m, first)
 		if first {
 			m.monitor.rounds.EntryCommitted(m.group, e, result)
 			m.monitor.recordUpload(m.group, e)
@@ -252,6 +252,9 @@ func (r *observedRestorer) Machine() (peer.StateMachine, error) {
 	var err error
 	m.StateMachine, err = r.Restorer.Machine()
 	m.restored, m.counts = true, workCounts{}
+	if err == nil && m.group != check.DirectoryGroup {
+		m.monitor.shortages.stateChanged(&m, false)
+	}
 	return m.complete(), r.mustSucceed(err)
 }
 
