@@ -113,6 +113,8 @@ func (r *run) checkStatus() {
 		r.endOutliers()
 		r.waitFor(func() bool { return false }, min(1000*n.Latency, healLimit))
 	}
+	// A leader may have repeated a comparison since the groups became idle. Its followers learn of the commit a heartbeat later.
+	r.eventually(healLimit, func() bool { return r.findActivity() == nil })
 	asked, answers, over := 0, 0, false
 	defer func() { over = true }()
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
