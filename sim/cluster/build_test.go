@@ -39,6 +39,8 @@ func TestConditions(t *testing.T) {
 			func(_ *run, s *sights) bool { return s.opened > time.Second/2 }},
 		{"narrow links", func(p *plan.Plan) { p.Limits.Bandwidth, p.Limits.Queue = 5000, 50 },
 			func(r *run, _ *sights) bool { return r.tally(narrowLink).Lost > 0 }},
+		{"narrow links with the default queue", func(p *plan.Plan) { p.Limits.Bandwidth = 200_000 },
+			func(r *run, _ *sights) bool { return r.tally(narrowLink).Delayed > 0 && r.tally(narrowLink).Lost == 0 }},
 		{"narrow links with lanes", func(p *plan.Plan) { p.Network.Lanes, p.Limits.Bandwidth, p.Limits.Queue = 1, 5000, 50 },
 			func(r *run, _ *sights) bool { return r.queues.Dropped() > 0 }},
 		{"small mailboxes", func(p *plan.Plan) { p.Limits.Mailbox = 1 },
