@@ -456,6 +456,9 @@ func (t *thread) done(e *operation, c *router.Call) {
 		t.outcomes.answered++
 		e.contract.Answered(c.Results)
 		e.sessionAnswered(c)
+		if t.sessions.monitor.readsAtFollowers(groupAt(e.partitions[0])) {
+			t.sessions.replicatedReads++
+		}
 		e.recordFailure() // this omits the call from the linearizable history, so no write may rely on its versions
 	case c.Err == nil:
 		t.outcomes.answered++

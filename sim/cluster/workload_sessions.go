@@ -28,7 +28,7 @@ type sessions struct {
 	monitor *monitor
 	threads []*thread
 	begun   int
-	// replicatedReads counts the reads in partitions that had several members and feature level 5.
+	// replicatedReads counts the answered reads in partitions that had several members and feature level 5.
 	replicatedReads int
 }
 
@@ -133,9 +133,6 @@ func (t *thread) joinSessions() {
 		e.call.Session, e.call.Linearizable = e.session.routed, e.syncs
 		g := groupAt(e.partitions[0])
 		e.inSession = e.session.checked.Begin(g, e.ops)
-		if e.readsAnywhere() && t.sessions.monitor.readsAtFollowers(g) {
-			t.sessions.replicatedReads++
-		}
 		for _, before := range t.running[:i] {
 			if t.orders(before, e) || t.follows(before, e) {
 				e.inSession.Follow(before.inSession)
