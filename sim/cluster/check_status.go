@@ -114,7 +114,9 @@ func (r *run) checkStatus() {
 		r.waitFor(func() bool { return false }, min(1000*n.Latency, healLimit))
 	}
 	// A leader may have repeated a comparison since the groups became idle. Its followers learn of the commit a heartbeat later.
-	r.eventually(healLimit, func() bool { return r.findActivity() == nil })
+	if len(r.violations) == 0 { // otherwise the groups may never have become idle
+		r.eventually(healLimit, func() bool { return r.findActivity() == nil })
+	}
 	asked, answers, over := 0, 0, false
 	defer func() { over = true }()
 	r.world.Observe(sim.KindsOf(sim.Sent), func(e *sim.Event) {
