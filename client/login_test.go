@@ -88,7 +88,7 @@ func TestUserRunsTypedCommands(t *testing.T) {
 // neededCommands lists the permissions of the methods that are not named after their Redis command.
 var neededCommands = map[string]string{
 	"Put": "set", "CompareAndSet": "set", "Upload": "set", "Lock": "set", "TryLock": "set",
-	"GetString": "get", "Download": "get", "Do": "get", "Command": "set",
+	"GetString": "get", "Download": "get", "Mirror": "get", "Do": "get", "Command": "set",
 	"Delete": "del", "CompareAndDelete": "getdel", "Increment": "incrby", "IncrementFloat": "incrbyfloat",
 	"Expire": "pexpire", "ExpireAt": "pexpireat", "TTL": "pttl", "ZRangeByScore": "zrange",
 	"Eval": "eval append", "EvalReadOnly": "eval_ro get",
