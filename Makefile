@@ -238,7 +238,7 @@ jobs: build ## Sidekiq and Celery with redelivery through 30 kills, freezes and 
 	$(APPS)/install.sh
 	cd $(APPS) && $(GO) test -count=1 -timeout 0 -parallel 4 -v -run 'TestJobs/$(RUN)' . $(FLAGS)
 
-redisshake: build ## the steps of docs/back-to-redis.md, or only the tests RUN, with the binaries SHAKE and REDIS8; needs Redis 7.0
+redisshake: build ## the steps of docs/operate/back-to-redis.md, or only the tests RUN, with the binaries SHAKE and REDIS8; needs Redis 7.0
 	cd kv/internal/compat/apps/redisshake && $(GO) test -count=1 -timeout 1h -v -run '$(RUN)' . \
 		-shake '$(abspath $(SHAKE))' -redis8 '$(abspath $(REDIS8))' $(FLAGS)
 

@@ -49,7 +49,7 @@ func TestGettingStarted(t *testing.T) {
 			t.Skipf("%s is not installed", program)
 		}
 	}
-	steps := consoleSteps(withFreePorts(t, read(t, "getting-started.md")))
+	steps := consoleSteps(withFreePorts(t, read(t, "start/tutorial.md")))
 	for i, s := range steps {
 		if s.command == "understudy status" {
 			steps[i].command = inTerminal(s.command)

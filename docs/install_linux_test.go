@@ -19,7 +19,7 @@ type installation struct {
 
 func newInstallation(t *testing.T) *installation {
 	in := &installation{t: t, used: map[string]bool{}}
-	for _, section := range regexp.MustCompile(`(?m)^##+ `).Split(read(t, "install.md"), -1) {
+	for _, section := range regexp.MustCompile(`(?m)^##+ `).Split(read(t, "operate/install.md"), -1) {
 		title, _, _ := strings.Cut(section, "\n")
 		if slices.Contains([]string{"Build a release", "From an archive or from source", "Docker Compose"}, title) {
 			continue

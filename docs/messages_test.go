@@ -15,7 +15,7 @@ import (
 func TestMessagesOfTheTroubleshootingPageExist(t *testing.T) {
 	texts := syscall.ENOSPC.Error() + "\n" + syscall.EIO.Error() + "\n" + messages(t)
 	explained := 0
-	for _, message := range regexp.MustCompile("\\*\\*`([^`]+)`\\*\\*").FindAllStringSubmatch(read(t, "troubleshooting.md"), -1) {
+	for _, message := range regexp.MustCompile("\\*\\*`([^`]+)`\\*\\*").FindAllStringSubmatch(read(t, "operate/troubleshooting.md"), -1) {
 		explained++
 		for part := range strings.SplitSeq(message[1], "…") {
 			if !strings.Contains(texts, strings.TrimSpace(part)) {

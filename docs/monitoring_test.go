@@ -27,7 +27,7 @@ func TestMasterAlert(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed")
 	}
-	expression := regexp.MustCompile("[^`]*redis_connected_slaves[^`]*").FindString(read(t, "monitoring.md"))
+	expression := regexp.MustCompile("[^`]*redis_connected_slaves[^`]*").FindString(read(t, "operate/monitoring.md"))
 	file := filepath.Join(t.TempDir(), "cases.yml")
 	if err := os.WriteFile(file, fmt.Appendf(nil, masterAlertCases, expression), 0o644); err != nil {
 		t.Fatal(err)

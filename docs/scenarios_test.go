@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
-const scenariosPage = "scenarios.md"
+const scenariosPage = "simulate/scenarios.md"
 
 // The table of faults names each kind with its family, in the order of the code.
 func TestEachKindOfFaultIsExplained(t *testing.T) {

@@ -21,7 +21,7 @@ func TestUndoingAMistake(t *testing.T) {
 		}
 	}
 	// dev takes three consecutive ports for Redis clients, and the same ports plus 100 for peers.
-	page := strings.NewReplacer("7000", "30700", "7100", "30800").Replace(read(t, "undo.md"))
+	page := strings.NewReplacer("7000", "30700", "7100", "30800").Replace(read(t, "operate/archive.md"))
 	page = regexp.MustCompile(`--at \d{19}`).ReplaceAllLiteralString(page, `--at "$(understudy archive list archive | awk '/FLUSHALL/ {print $NF}')"`)
 	steps := consoleSteps(page)
 	list := slices.IndexFunc(steps, func(s step) bool { return strings.Contains(s.command, "archive list") })

@@ -103,7 +103,7 @@ func readLabel(path string) (label, error) {
 
 func errIdentity(path string) error {
 	return fmt.Errorf("identity file %s is damaged, so the node that owns this data is unknown. Restore the file, or leave the node "+
-		"stopped. See docs/troubleshooting.md", path)
+		"stopped. See docs/operate/troubleshooting.md", path)
 }
 
 // decodeLabel parses an identity file, and reports whether it is exactly what appendTo writes.

@@ -37,6 +37,6 @@ else
 		  sudo -u understudy understudy init --data-dir /var/lib/understudy --replication-factor 1
 		  sudo systemctl enable --now understudy
 		Do not run init on a machine that is to join a cluster, or that already has data.
-		Before you add nodes, see /usr/share/doc/understudy/docs/install.md.
+		Before you add nodes, see /usr/share/doc/understudy/docs/operate/install.md.
 	END
 fi

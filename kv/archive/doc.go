@@ -5,5 +5,5 @@
 //
 // A [Follower] writes the archive. [Open] reads its table of contents, and [Archive.At] finds the [backup.Cut] of a
 // moment. All of these are deterministic, and also run in the simulator. [Directory] and [Follow] connect them to real
-// files and a real cluster. docs/internals/archive.md specifies the format.
+// files and a real cluster. docs/internals/storage-format.md specifies the format.
 package archive

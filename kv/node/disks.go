@@ -126,7 +126,7 @@ func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 	return fmt.Errorf("node %v: node %v knows this node by a different disk (disk ID %016x, but this disk is %016x). A node that lost its "+
 		"disk has lost its votes and acknowledged writes, so it cannot rejoin under the same ID. Start it with its original "+
 		"data directory, or as a new node with an empty directory and --join instead of --node and --members. See "+
-		"docs/troubleshooting.md",
+		"docs/operate/troubleshooting.md",
 		self, other, uint64(remembered), uint64(own))
 }
 
@@ -197,7 +197,7 @@ func (h *heartbeats) haltWithoutWitnesses(ctx actors.Context, newer ring.Map) {
 	if !h.enoughWitnesses(noted, bothNew) {
 		ctx.Halt(fmt.Errorf("node %v cannot join under this ID: %w. If it has run before, start it with its original data directory. "+
 			"Otherwise start it as a new node, with an empty directory and --join instead of --node and --members. See "+
-			"docs/troubleshooting.md", self, ErrNoWitnesses))
+			"docs/operate/troubleshooting.md", self, ErrNoWitnesses))
 	}
 }
 

@@ -33,7 +33,7 @@ func CheckUsable(files FileReader, id ring.NodeID) error {
 		return RemovedError(id)
 	case slices.Contains(names, outdatedFile):
 		return fmt.Errorf("node %d: its data directory is an older copy, as another node reported during an earlier run. Start it with the "+
-			"directory that it used most recently, or leave it stopped. See docs/troubleshooting.md", id)
+			"directory that it used most recently, or leave it stopped. See docs/operate/troubleshooting.md", id)
 	}
 	return nil
 }

@@ -42,19 +42,19 @@ type Config struct {
 	ListenAddr, RedisListenAddr string
 	// ReplicaAddr is where Redis clients reach this node's replica port. Reads at that port are sequentially
 	// consistent, and any replica answers them. The default is the address of the previous start, or no replica
-	// port. The value "off" closes the port. See docs/replica-reads.md.
+	// port. The value "off" closes the port. See docs/use/replica-reads.md.
 	ReplicaAddr string
 	// ReplicaListenAddr is the address to bind, if it differs from ReplicaAddr.
 	ReplicaListenAddr string
 	// StandaloneAddr is where Redis clients reach this node's standalone port, which looks like a single Redis server.
 	// The default is the address of the previous start, or no standalone port. The value "off" closes the port. See
-	// docs/connecting.md.
+	// docs/use/connecting.md.
 	StandaloneAddr string
 	// StandaloneListenAddr is the address to bind, if it differs from StandaloneAddr.
 	StandaloneListenAddr string
 	// SentinelAddr is where Redis clients reach this node's Sentinel port, which answers as a Redis Sentinel and sends them
 	// to a standalone port. The node needs a standalone port too. The default is the address of the previous start, or no
-	// Sentinel port. The value "off" closes the port. See docs/sentinel.md.
+	// Sentinel port. The value "off" closes the port. See docs/use/sentinel.md.
 	SentinelAddr string
 	// SentinelListenAddr is the address to bind, if it differs from SentinelAddr.
 	SentinelListenAddr string

@@ -31,5 +31,5 @@
 // runs the [Step], [Try] and [Decide] of a round, and holds its locks. The coordinator's side begins in program.go, which turns
 // a call into operations of single partitions.
 //
-// docs/internals/partitions.md explains how keys move between stores when the partition count changes.
+// docs/internals/moving-keys.md explains how keys move between stores when the partition count changes.
 package store

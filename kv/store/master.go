@@ -7,7 +7,7 @@ import (
 
 // A client library may abandon a command at the Sentinel master, and repeat it at the next master. The first copy must not
 // run after that. Each master therefore marks the commands of its clients with a fencing token, the master epoch. A store
-// keeps the highest master epoch in its log, and refuses commands with a lower one. docs/internals/master.md has the protocol.
+// keeps the highest master epoch in its log, and refuses commands with a lower one. docs/internals/membership.md has the protocol.
 
 // masterEpochField holds [Command.MasterEpoch].
 const masterEpochField = 19

@@ -14,7 +14,7 @@ import (
 )
 
 // While the partition count changes, each round of the coordinator moves one range of keys. This file runs the
-// operations of such a round. docs/internals/partitions.md explains the protocol.
+// operations of such a round. docs/internals/moving-keys.md explains the protocol.
 
 // A KeyRange holds the keys whose [ring.Position] lies between From (inclusive) and Until (exclusive), in all databases. An empty
 // Until means no end.

@@ -18,7 +18,7 @@ import (
 // A pop with [Op.Redeliver] keeps its elements until a [ConfirmPops] removes them. They are stored under the name of their list, in
 // a second table of its database that clients cannot see. So locks, undo, snapshots and moves treat them like any other key. The
 // expiry of such a record is the time of its next sweep, which returns the overdue elements to their list.
-// docs/internals/redelivery.md explains the design.
+// docs/internals/commands.md explains the design.
 
 const (
 	// sweepInterval is the time between two sweeps of a key, in milliseconds.

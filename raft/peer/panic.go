@@ -77,7 +77,7 @@ func (p *Peer) stopAfterPanic(ctx actors.Context) {
 }
 
 func (p *Peer) describePanic(report Panicked) string {
-	const advice = "see docs/recovery.md#after-a-panic"
+	const advice = "see docs/operate/recovery.md#after-a-panic"
 	value := report.Value
 	switch {
 	case report.Entry != 0:

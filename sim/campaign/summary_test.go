@@ -247,7 +247,7 @@ func TestJUnitPass(t *testing.T) {
 }
 
 func TestJSONIsDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/scenarios.md")
+	page, err := os.ReadFile("../../docs/simulate/scenarios.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 package check
 
 // This file names the checks. 'make manual' copies the comment of each block, and the first paragraph of each check's comment, to
-// docs/checks.md. A second paragraph has the exact condition.
+// docs/reference/checks.md. A second paragraph has the exact condition.
 //
 // The checks consider an entry committed once any replica has applied it. They do not trust a leader's commit index.
 

@@ -17,7 +17,7 @@ import (
 )
 
 // All clients of a partition wait while an entry is applied, so expiry, redelivery, eviction and moves must do their work in
-// small entries. These limits are from docs/internals/latency.md. Their unit is the removal of one key.
+// small entries. These limits are from docs/internals/request-path.md. Their unit is the removal of one key.
 const (
 	// pacedRemovals applies until a key has been expired for a minute, and hurriedRemovals afterwards.
 	pacedRemovals, hurriedRemovals = 256, 4096

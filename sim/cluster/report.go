@@ -45,7 +45,7 @@ type Report struct {
 	Stats     sim.Stats
 	Judgement check.HistoryResult
 	Bands     []check.Annotation // when each fault was in force
-	// Exemptions has the sorted names of the exemptions that applied. docs/checks.md lists them.
+	// Exemptions has the sorted names of the exemptions that applied. docs/reference/checks.md lists them.
 	Exemptions []string
 }
 

@@ -1,8 +1,8 @@
 // Package exempt is the table of everything that the two test campaigns excuse or skip. simulator.go has the rows of
-// 'understudy sim run', and frontend.go has the rows of the Redis clients. 'make manual' copies both to docs/checks.md.
+// 'understudy sim run', and frontend.go has the rows of the Redis clients. 'make manual' copies both to docs/reference/checks.md.
 //
 // An exemption is no wider than its proof, and ends when its cause ends. It never excuses a lost write, a doubled write or a
-// stale read, except under a fault that docs/guarantees.md excludes. What a check requires by definition is no exemption.
+// stale read, except under a fault that docs/start/guarantees.md excludes. What a check requires by definition is no exemption.
 //
 // The package is not for other programs, and its names may change in any release. It is outside an internal folder only
 // because both sim and cmd import it.
@@ -23,7 +23,7 @@ type Row struct {
 	Checks string
 	// Reason says in full sentences what is excused, why, and for how long.
 	Reason string
-	// Manual is the section that documents the case, relative to docs, such as "limits.md#slow-links". It is empty if users
+	// Manual is the section that documents the case, relative to docs, such as "reference/limits.md#slow-links". It is empty if users
 	// cannot notice the case.
 	Manual string
 	// Placement says that the row concerns the placement of replicas and leaders. Such a row is listed, but not counted.

@@ -51,7 +51,7 @@ var (
 	LateStart = frontEnd(Row{
 		Name: "late-start", Checks: "laggards-harm-nobody planned-pauses-short",
 		Reason: "The clients whose every command has a time limit begin three seconds after the cluster, when it has formed.",
-		Manual: "guarantees.md#availability",
+		Manual: "start/guarantees.md#availability",
 	})
 	DistantLogs = frontEnd(Row{
 		Name: "full-logs-at-a-distance", Checks: Vacuous,
@@ -68,7 +68,7 @@ var (
 		Checks: "refusals-have-no-effect full-store-serves messages-genuine twins-reply-alike script-time-rises",
 		Reason: "A full store may refuse a script as a whole, or only some of its commands. Under a memory or volume limit, " +
 			"workloads omit the scripts for which they could not tell which happened.",
-		Manual: "scripts.md#errors-and-limits",
+		Manual: "use/scripts.md#errors-and-limits",
 	})
 	ShortStrings = frontEnd(Row{
 		Name: "short-strings-on-slow-links", Checks: "strings-read-whole",
@@ -97,23 +97,23 @@ var (
 		Name: "unread-replies", Checks: "errors-documented connections-kept",
 		Reason: "With a reduced limit for unread replies, a node may close a connection with the error for that limit. The outcome of " +
 			"its commands is then unknown.",
-		Manual: "limits.md#closed-connections",
+		Manual: "reference/limits.md#closed-connections",
 	})
 	PipelineInParts = frontEnd(Row{
 		Name: "pipeline-in-parts", Checks: "errors-documented",
 		Reason: "The first command of a pipeline may return `CLUSTERDOWN` or `LOADING` although a later write succeeds, if the " +
 			"pipeline arrived in several packets. The node cannot know that more commands follow.",
-		Manual: "redis.md#errors",
+		Manual: "use/redis.md#errors",
 	})
 	OverloadedPipeline = frontEnd(Row{
 		Name: "overloaded-pipeline", Checks: "service-resumes",
 		Reason: "After `OVERLOADED`, a client repeats the commands of its pipeline one by one.",
-		Manual: "guarantees.md#what-errors-mean",
+		Manual: "start/guarantees.md#what-errors-mean",
 	})
 	CaughtRefusal = frontEnd(Row{
 		Name: "caught-refusal", Checks: "errors-documented",
 		Reason: "A script in a transaction that took effect may return a refusal that it has caught.",
-		Manual: "scripts.md#errors-and-limits",
+		Manual: "use/scripts.md#errors-and-limits",
 	})
 	RefusalInDialogue = frontEnd(Row{
 		Name: "refusal-in-dialogue", Checks: "replies-as-documented",
@@ -123,12 +123,12 @@ var (
 	CutScriptError = frontEnd(Row{
 		Name: "cut-script-error", Checks: "twins-reply-alike",
 		Reason: "An error that passes through a script is compared only up to the 16 KiB at which Lua cuts it.",
-		Manual: "scripts.md#errors-and-limits",
+		Manual: "use/scripts.md#errors-and-limits",
 	})
 	Estimates = frontEnd(Row{
 		Name: "estimates", Checks: "twins-reply-alike",
 		Reason: "The numbers of `MEMORY USAGE`, `OBJECT IDLETIME` and `OBJECT FREQ` are estimates, and are not compared.",
-		Manual: "redis.md#differences-from-redis",
+		Manual: "use/redis.md#differences-from-redis",
 	})
 	RoughTimes = frontEnd(Row{
 		Name: "rough-times", Checks: "twins-reply-alike twins-hold-alike",
@@ -138,40 +138,40 @@ var (
 	RepeatedLibraryChange = frontEnd(Row{
 		Name: "repeated-library-change", Checks: "libraries-linearizable",
 		Reason: "Loading the same text again, or deleting an absent library, may succeed or fail. Neither changes a library.",
-		Manual: "scripts.md#functions",
+		Manual: "use/scripts.md#functions",
 	})
 	CommittedUserChange = frontEnd(Row{
 		Name: "committed-user-change", Checks: "errors-documented",
 		Reason: "A change of users may return the error that it is committed. It then counts as having taken effect.",
-		Manual: "users.md#when-changes-take-effect",
+		Manual: "operate/users.md#when-changes-take-effect",
 	})
 	ForgottenRemovals = frontEnd(Row{
 		Name: "forgotten-removals", Checks: "watch-needs-change",
 		Reason: "`WATCH` of a missing key may fail needlessly if partitions remember few removals: with small thresholds or an old " +
 			"feature level.",
-		Manual: "redis.md#transactions",
+		Manual: "use/redis.md#transactions",
 	})
 	UnwatchedGroups = frontEnd(Row{
 		Name: "unwatched-groups", Checks: "watch-sees-writes",
 		Reason: "As in Redis, `WATCH` protects the entries of a stream, but not its consumer groups.",
-		Manual: "redis.md#transactions",
+		Manual: "use/redis.md#transactions",
 	})
 	LateConnection = frontEnd(Row{
 		Name: "late-connection", Checks: "former-masters-fenced",
 		Reason: "A client may reach the master that a Sentinel has named after that node has learned of its successor. The node " +
 			"cannot tell that connection from a direct client, so the writes that the client abandons on it are not fenced.",
-		Manual: "guarantees.md#changes-of-the-master",
+		Manual: "start/guarantees.md#changes-of-the-master",
 	})
 	SplitQueue = frontEnd(Row{
 		Name: "split-queue", Checks: "drains-complete",
 		Reason: "A script may run out of steps while a move has left its keys in two partitions, because it then earns none.",
-		Manual: "scripts.md#removing-much-data",
+		Manual: "use/scripts.md#removing-much-data",
 	})
 	LargeNodes = frontEnd(Row{
 		Name: "large-nodes", Checks: "memory-limit-holds",
 		Reason: "A partition may hold twice the memory limit while all its replicas are on nodes with that limit, and for one second " +
 			"afterwards. A new cluster begins with all partitions on its first node.",
-		Manual: "operations.md#memory-limit",
+		Manual: "operate/running.md#memory-limit",
 	})
 )
 
@@ -182,7 +182,7 @@ var (
 		Reason: "A deadline may be off by as much as the wall clocks have differed from each other and from the true time. `TIME` may " +
 			"go back by that much if it is above a second, and a job may return later by that much, up to 15 seconds. An error " +
 			"counts for a minute after its end, plus twice the lead of a clock that was ahead.",
-		Manual: "guarantees.md#expiry",
+		Manual: "start/guarantees.md#expiry",
 	})
 	FastTimers = frontEnd(Row{
 		Name: "fast-timers", Checks: "waits-end",
@@ -191,7 +191,7 @@ var (
 	UnremovedKeys = frontEnd(Row{
 		Name: "unremoved-keys", Checks: "purges-exact",
 		Reason: "As in Redis, `DBSIZE` may count expired keys that await removal, if the cluster may have a single partition.",
-		Manual: "guarantees.md#expiry",
+		Manual: "start/guarantees.md#expiry",
 	})
 	FlushedBeforeExpiry = frontEnd(Row{
 		Name: "flushed-before-expiry", Checks: "invalidations-prompt",
@@ -206,7 +206,7 @@ var (
 	LostRedirectTarget = frontEnd(Row{
 		Name: "lost-redirect-target", Checks: "errors-documented replies-as-documented",
 		Reason: "Tracking may reject or report a redirect whose target the node has disconnected.",
-		Manual: "pubsub.md#when-subscribers-are-disconnected",
+		Manual: "use/pubsub.md#when-subscribers-are-disconnected",
 	})
 	NearFaults = frontEnd(Row{
 		Name: "near-faults", Checks: "subscribers-connected subscribers-counted messages-complete invalidations-prompt replica-reads-recent " +
@@ -214,12 +214,12 @@ var (
 		Reason: "What the manual guarantees only without faults is not required from the start of a fault or an operator's command " +
 			"until ten seconds after its end. After a host was silent, that time is at least as long as the silence. Nor is it " +
 			"required on real processes, or if the plan loses, reorders or delays messages or slows machines throughout.",
-		Manual: "pubsub.md#order",
+		Manual: "use/pubsub.md#order",
 	})
 	MovedChannel = frontEnd(Row{
 		Name: "moved-channel", Checks: "subscribers-connected",
 		Reason: "A subscriber may be disconnected within 100 ms of the move of one of its shard channels.",
-		Manual: "pubsub.md#when-subscribers-are-disconnected",
+		Manual: "use/pubsub.md#when-subscribers-are-disconnected",
 	})
 )
 
@@ -228,42 +228,42 @@ var (
 	DrainedPop = frontEnd(Row{
 		Name: "drained-pop", Checks: "waits-end",
 		Reason: "A pop behind other commands of its pipeline may time out early while its node is stopping.",
-		Manual: "limits.md#draining-clients",
+		Manual: "reference/limits.md#draining-clients",
 	})
 	MovedWaiter = frontEnd(Row{
 		Name: "moved-waiter", Checks: "waiters-served-in-order",
 		Reason: "A client may be overtaken if one of its keys moves while it waits, or if its node may not yet know of such a move.",
-		Manual: "redis.md#blocking",
+		Manual: "use/redis.md#blocking",
 	})
 	SkippedWaiter = frontEnd(Row{
 		Name: "skipped-waiter", Checks: "waiters-served-in-order",
 		Reason: "A client may be overtaken if its node has seemed to refuse connections, or after 400 ms of a wait that is near a " +
 			"fault.",
-		Manual: "redis.md#blocking",
+		Manual: "use/redis.md#blocking",
 	})
 	JobNearFault = frontEnd(Row{
 		Name: "job-near-fault", Checks: "jobs-repeat-only-near-faults",
 		Reason: "A received job may return to its queue if its pop began within five seconds after a fault, or ended within a second " +
 			"before one. A node that stays down or cut off counts only when that begins and ends. Planned work is no fault.",
-		Manual: "queues.md#what-no-server-can-prevent",
+		Manual: "use/queues.md#what-no-server-can-prevent",
 	})
 	SlowConfirmation = frontEnd(Row{
 		Name: "slow-confirmation", Checks: "jobs-repeat-only-near-faults",
 		Reason: "While `busy-run` or `throttled-run` lets commands take seconds, a confirmation can take as long. A received job may " +
 			"then return if its pop ended within four seconds before a fault.",
-		Manual: "queues.md#what-no-server-can-prevent",
+		Manual: "use/queues.md#what-no-server-can-prevent",
 	})
 	JobLostAgain = frontEnd(Row{
 		Name: "job-lost-again", Checks: "jobs-are-kept",
 		Reason: "The 15 seconds within which a job must return begin again after an unanswered pop that may have taken it once more. " +
 			"They also begin again five seconds after a later fault begins or ends, or after a majority returns.",
-		Manual: "queues.md#what-no-server-can-prevent",
+		Manual: "use/queues.md#what-no-server-can-prevent",
 	})
 	MemoryHogs = frontEnd(Row{
 		Name: "memory-hogs", Checks: "laggards-harm-nobody paused-clients-kept",
 		Reason: "While two stalled clients exhaust a reduced memory for commands, a paused client may be closed, and a fast client " +
 			"may wait until they are closed.",
-		Manual: "limits.md#slow-clients",
+		Manual: "reference/limits.md#slow-clients",
 	})
 )
 
@@ -273,30 +273,30 @@ var (
 		Name: "slow-snapshots", Checks: "backups-succeed slots-converge purges-exact",
 		Reason: "If snapshots travel in small pieces or at a low rate, a backup and a replica's catch-up get the time that their " +
 			"data needs, and purges use fewer keys.",
-		Manual: "backup-reference.md#resources-and-failures",
+		Manual: "operate/backup.md#resources-and-failures",
 	})
 	SharedSnapshotRate = frontEnd(Row{
 		Name: "shared-snapshot-rate", Checks: "backups-succeed",
 		Reason: "At a low snapshot rate, a backup gets that time once more if it overlaps another backup, and once more if a fault " +
 			"may have made a replica need a snapshot.",
-		Manual: "backup-reference.md#resources-and-failures",
+		Manual: "operate/backup.md#resources-and-failures",
 	})
 	FailingSpoolFiles = frontEnd(Row{
 		Name: "failing-spool-files", Checks: "backups-succeed",
 		Reason: "A backup that begins while faults may keep a real node from writing files can fail with the error of its temporary " +
 			"file.",
-		Manual: "backup-reference.md#resources-and-failures",
+		Manual: "operate/backup.md#resources-and-failures",
 	})
 	DownReplicas = frontEnd(Row{
 		Name: "down-replicas", Checks: "slots-converge",
 		Reason: "`WAIT` may count one replica less than a master lists for each node that is down, because it reports the lowest " +
 			"count of all partitions.",
-		Manual: "redis.md#differences-from-redis",
+		Manual: "use/redis.md#differences-from-redis",
 	})
 	StaticReplicaLists = frontEnd(Row{
 		Name: "static-replica-lists", Checks: "slots-converge",
 		Reason: "Nodes without a directory group need not list the same replicas, because they do not learn of new ones.",
-		Manual: "releases.md#from-release-fdaae1f",
+		Manual: "reference/releases.md#from-release-fdaae1f",
 	})
 	StoppedNode = frontEnd(Row{
 		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
@@ -306,7 +306,7 @@ var (
 	TooFar = frontEnd(Row{
 		Name: "too-far", Checks: "every-port-serves",
 		Reason: "One end of a link whose round trip stays above 400 ms may turn clients away, if the other end serves.",
-		Manual: "limits.md#nodes-out-of-service",
+		Manual: "reference/limits.md#nodes-out-of-service",
 	})
 )
 
@@ -315,20 +315,20 @@ var (
 	LossyNetwork = frontEnd(Row{
 		Name: "lossy-network", Checks: availability,
 		Reason: "Availability is not checked while every link loses more than 1% of its packets, because no majority is healthy then.",
-		Manual: "guarantees.md#availability",
+		Manual: "start/guarantees.md#availability",
 	})
 	SlowHardware = frontEnd(Row{
 		Name: "slow-hardware", Checks: availability,
 		Reason: "A link or a disk that takes more than 50 ms, and a machine that takes more than 200 µs for each step, is unhealthy. " +
 			"The other nodes must serve if they are a majority.",
-		Manual: "guarantees.md#availability",
+		Manual: "start/guarantees.md#availability",
 	})
 	UnformedCluster = frontEnd(Row{
 		Name: "unformed-cluster", Checks: availability,
 		Reason: "The guarantee begins when a new cluster is ready. In its first six seconds, nodes may close connections and change " +
 			"the master. If faults interrupt its growth from one node, availability is checked from three seconds after their " +
 			"end.",
-		Manual: "guarantees.md#availability",
+		Manual: "start/guarantees.md#availability",
 	})
 	OneWayStatic = frontEnd(Row{
 		Name: "one-way-fault-in-static-cluster", Checks: availability,
@@ -338,7 +338,7 @@ var (
 	StaticMaster = frontEnd(Row{
 		Name: "static-master", Checks: "master-kept",
 		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",
-		Manual: "releases.md#from-release-fdaae1f",
+		Manual: "reference/releases.md#from-release-fdaae1f",
 	})
 	WideFault = frontEnd(Row{
 		Name: "wide-fault", Checks: availability + " jobs-repeat-only-near-faults",
@@ -349,18 +349,18 @@ var (
 		Name: "damaged-disk", Checks: availability,
 		Reason: "A node with a damaged journal or snapshot counts as unhealthy until its last replica is repaired. The other nodes " +
 			"must serve.",
-		Manual: "guarantees.md#tolerated-failures",
+		Manual: "start/guarantees.md#tolerated-failures",
 	})
 	ShortTimeout = frontEnd(Row{
 		Name: "short-timeout", Checks: "applications-served",
 		Reason: "If the run shortens the nodes' timeout to a second or less, a request that has taken that long may get an error. " +
 			"Nobody need be served while a node is slow, and for ten seconds afterwards.",
-		Manual: "guarantees.md#failover",
+		Manual: "start/guarantees.md#failover",
 	})
 	FullDiskPause = frontEnd(Row{
 		Name: "full-disk-pause", Checks: "applications-served",
 		Reason: "Requests may fail for 30 seconds after another program has filled a node's disk.",
-		Manual: "operations.md#full-disk",
+		Manual: "operate/running.md#full-disk",
 	})
 	BusyRun = frontEnd(Row{
 		Name: "busy-run", Checks: "applications-served closed-clients-ignored planned-pauses-short",
@@ -372,14 +372,14 @@ var (
 		Name: "throttled-run", Checks: "applications-served",
 		Reason: "Clients can saturate nodes whose plan has tiny limits for bandwidth, batches, queues or load. A request may then " +
 			"time out or get `OVERLOADED`. An application must still be served every ten seconds.",
-		Manual: "guarantees.md#what-errors-mean",
+		Manual: "start/guarantees.md#what-errors-mean",
 	})
 	ShortCuts = frontEnd(Row{
 		Name: "short-cuts", Checks: "applications-served flapping-nodes-left",
 		Reason: "Cuts below 1.5 seconds act like packet loss. While they recur, they excuse timeouts and pauses of up to ten " +
 			"seconds, and their node may keep its clients. Within 30 seconds of the first cut, it may withdraw and close each " +
 			"connection once.",
-		Manual: "guarantees.md#availability",
+		Manual: "start/guarantees.md#availability",
 	})
 	DistantWithoutLanes = frontEnd(Row{
 		Name: "distant-without-lanes", Checks: "applications-served",
@@ -391,28 +391,28 @@ var (
 		Reason: "`SENTINEL FAILOVER`, `node lead`, and draining, removing or avoiding the master each excuse one switch. Each " +
 			"Sentinel may change its answer once, and the former master may close its standalone connections until 2.5 seconds " +
 			"after the switch. While a node is slow, the duration of the switch is added to the allowed pause.",
-		Manual: "sentinel.md#move-the-master",
+		Manual: "use/sentinel.md#move-the-master",
 	})
 	SlowMaster = frontEnd(Row{
 		Name: "slow-master", Checks: availability,
 		Reason: "A master with a slow disk, or with three stalls in two minutes, may hand over and close each standalone connection " +
 			"once.",
-		Manual: "leaders.md#slow-disks",
+		Manual: "operate/partitions.md#slow-disks",
 	})
 	TwoElections = frontEnd(Row{
 		Name: "two-elections", Checks: "connections-kept",
 		Reason: "A subscriber may be disconnected after two faults within ten seconds, because their elections add up.",
-		Manual: "pubsub.md#when-subscribers-are-disconnected",
+		Manual: "use/pubsub.md#when-subscribers-are-disconnected",
 	})
 	ClosedInSilence = frontEnd(Row{
 		Name: "closed-in-silence", Checks: "connections-kept",
 		Reason: "A blocked client may learn late that a silent host has closed its connection. TCP's backoff can take as long as the " +
 			"fault has lasted.",
-		Manual: "guarantees.md#availability",
+		Manual: "start/guarantees.md#availability",
 	})
 	LargePlanned = frontEnd(Row{
 		Name: "large-command-in-planned-work", Checks: "planned-pauses-short",
 		Reason: "A large command may take two seconds, because it also waits for memory behind other large commands.",
-		Manual: "limits.md#large-commands",
+		Manual: "reference/limits.md#large-commands",
 	})
 )

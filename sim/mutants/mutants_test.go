@@ -49,7 +49,7 @@ func TestIndex(t *testing.T) {
 		t.Fatal(err)
 	}
 	checks := read(t, "../../sim/check/names.go") + `"nondeterminism"`
-	clientChecks := read(t, "../../docs/checks.md") + "`crash`"
+	clientChecks := read(t, "../../docs/reference/checks.md") + "`crash`"
 	for _, m := range ours(t) {
 		patches = slices.DeleteFunc(patches, func(p string) bool { return p == m.ID+".patch" })
 		for _, s := range m.Scenarios {

@@ -15,7 +15,7 @@ import (
 // not change what the other rules draw.
 func Draw(s Scenario, seed sim.Seed) Plan { return draw(s, seed, nil) }
 
-// Exemptions returns the names of the exemptions that make the plan of a seed easier than its scenario. docs/checks.md lists them.
+// Exemptions returns the names of the exemptions that make the plan of a seed easier than its scenario. docs/reference/checks.md lists them.
 func Exemptions(s Scenario, seed sim.Seed) []string {
 	var t exempt.Tally
 	draw(s, seed, &t)

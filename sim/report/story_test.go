@@ -60,7 +60,7 @@ func TestStoryOfStaleRead(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	page, err := os.ReadFile("../../docs/getting-started.md")
+	page, err := os.ReadFile("../../docs/start/tutorial.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -189,7 +189,7 @@ func (c *Cluster) LargeBytes() int { return c.live.ClientConfig().LargeBytes() }
 // scenario or [Config.Scaled] reduces it.
 func (c *Cluster) UnreadBytes() int { return c.live.ClientConfig().LimitBytes }
 
-// Exemptions returns the names of the exemptions that the simulator's own checks have needed so far. docs/checks.md lists them.
+// Exemptions returns the names of the exemptions that the simulator's own checks have needed so far. docs/reference/checks.md lists them.
 func (c *Cluster) Exemptions() (names []string) {
 	c.driver.call(0, func() { names = c.live.Report().Exemptions })
 	return names

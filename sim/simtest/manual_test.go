@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/simtest"
 )
 
-// TestVisits is the example in docs/testing-your-program.md, apart from its first lines.
+// TestVisits is the example in docs/simulate/your-program.md, apart from its first lines.
 func TestVisits(t *testing.T) {
 	if caught(t, "200 visits were counted as 20") {
 		return
@@ -31,7 +31,7 @@ func TestVisits(t *testing.T) {
 }
 
 func TestManualShowsTheTestAsItIs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/testing-your-program.md")
+	page, err := os.ReadFile("../../docs/simulate/your-program.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,6 +42,6 @@ func TestManualShowsTheTestAsItIs(t *testing.T) {
 	_, test, _ := strings.Cut(string(source), "\tsimtest.Run(t, ")
 	test, _, _ = strings.Cut(test, "\n}\n")
 	if !strings.Contains(string(page), test) {
-		t.Errorf("docs/testing-your-program.md does not show the test as it is:\n%s", test)
+		t.Errorf("docs/simulate/your-program.md does not show the test as it is:\n%s", test)
 	}
 }

@@ -85,7 +85,7 @@ func (w *goWorkload) takeBackup(ctx context.Context, stall time.Duration) error 
 }
 
 // isDocumentedFailure reports whether a backup could not connect, stalled, or fell behind the clients. See "Resources and
-// failures" in docs/backup-reference.md.
+// failures" in docs/operate/backup.md.
 func isDocumentedFailure(output string) bool {
 	reasons := []string{"client: no node", backup.ErrStalled.Error(), backup.ErrOutrun.Error()}
 	return slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(output, reason) })

@@ -42,7 +42,7 @@ func TestSizesAndOmissions(t *testing.T) {
 }
 
 func TestManualNamesOmittedKinds(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/chaos.md")
+	manual, err := os.ReadFile("../../../docs/simulate/chaos.md")
 	if err != nil {
 		t.Fatal(err)
 	}

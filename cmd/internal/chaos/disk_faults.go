@@ -170,7 +170,7 @@ func (r *run) wipe(_ *Fault, n *node) func() {
 
 // startOnWrongDisk starts a node on a data directory that it must refuse, and calls done when it has exited. The node
 // must satisfy isWellKnown. It can notice the wrong disk only when it reaches a node that knew it, so faults may delay
-// its exit. See "Failures that are not tolerated" in docs/guarantees.md.
+// its exit. See "Failures that are not tolerated" in docs/start/guarantees.md.
 func (r *run) startOnWrongDisk(n *node, disk string, done func()) {
 	r.logf("%v switches to %s", n, disk)
 	if err := r.launch(n); err != nil {
@@ -251,7 +251,7 @@ func (w withoutReserve) ReadDir(name string) ([]fs.DirEntry, error) {
 const meetingTime = time.Second
 
 // isWellKnown reports whether all other nodes have met the current process of n. Only then can they tell an empty or
-// outdated disk from the right one. See "Failures that are not tolerated" in docs/guarantees.md.
+// outdated disk from the right one. See "Failures that are not tolerated" in docs/start/guarantees.md.
 func (r *run) isWellKnown(n *node) bool {
 	if !r.answers(n) || r.view.asked.Sub(n.process.started) < meetingTime {
 		return false

@@ -175,7 +175,7 @@ func (w *goWorkload) transact(c *client.Client, name string, timeout time.Durati
 	return t
 }
 
-// record adds a call to the timeline, and returns what its error means according to docs/guarantees.md.
+// record adds a call to the timeline, and returns what its error means according to docs/start/guarantees.md.
 func (w *goWorkload) record(t listappend.Transaction, err error) listappend.Outcome {
 	call := driver.Call{Workload: goWorkloadName, Client: t.Name, Began: t.Began, Ended: t.Ended, Outcome: driver.Succeeded}
 	outcome := listappend.Committed

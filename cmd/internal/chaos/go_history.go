@@ -111,7 +111,7 @@ func (h *goHistory) check() blackbox.Report {
 	return report
 }
 
-// checkOrders looks for the orders of docs/guarantees.md. The writes and the linearizable reads need an order that
+// checkOrders looks for the orders of docs/start/guarantees.md. The writes and the linearizable reads need an order that
 // respects real time. The writes and the session reads need an order that respects each session, and a backup must fit
 // into that order as one more read.
 func (h *goHistory) checkOrders() []check.Violation {

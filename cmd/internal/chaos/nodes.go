@@ -58,7 +58,7 @@ type node struct {
 
 	held bool // a fault is in control of its process
 	// removable is set if the operator has asked to remove or replace the node, or if a fault has added it. The
-	// controller removes a new node that does not start serving within the grace period. See docs/cluster.md.
+	// controller removes a new node that does not start serving within the grace period. See docs/operate/nodes.md.
 	removable  bool
 	exitReason string // why its last process exited
 	fate       fate
@@ -191,7 +191,7 @@ func (p *process) signal(s syscall.Signal) {
 }
 
 // shutdownLimit is how long a graceful shutdown may take. The timeouts of its steps add up to less than 15 seconds, and
-// docs/operations.md has operators send SIGKILL after 30 seconds.
+// docs/operate/running.md has operators send SIGKILL after 30 seconds.
 const shutdownLimit = 20 * time.Second
 
 // terminate asks the process of a node to shut down gracefully, and kills it if it does not exit in time.

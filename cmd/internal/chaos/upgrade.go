@@ -56,7 +56,7 @@ func (r *run) upgrade(n *node, done func()) {
 }
 
 // levelMayHaveRisen reports whether every node has run the new binary. The old binary then refuses the data. See
-// docs/upgrading.md.
+// docs/operate/upgrading.md.
 func (r *run) levelMayHaveRisen() bool {
 	return !slices.ContainsFunc(r.members(), func(n *node) bool { return n.program == r.From })
 }

@@ -28,7 +28,7 @@ const (
 	readSecret  = "kubectl get secret db -o jsonpath={.data.secret} | base64 -d"
 )
 
-// An operator takes one release through the steps of docs/kubernetes.md.
+// An operator takes one release through the steps of docs/operate/kubernetes.md.
 type operator struct{ *kubelet }
 
 // A step is a part of a scenario, and depends on the steps before it.

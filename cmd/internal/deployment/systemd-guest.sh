@@ -1,5 +1,5 @@
 #!/bin/bash
-# The steps of docs/install.md, in the guest of systemd.sh. The script runs once before and once after a reboot.
+# The steps of docs/operate/install.md, in the guest of systemd.sh. The script runs once before and once after a reboot.
 [[ $0 == /systemd-guest.sh && -e /understudy-1.deb ]] || { echo "this script reboots its machine; use 'make systemd'" >&2; exit 1; }
 export DEBIAN_FRONTEND=noninteractive
 settings=/etc/understudy/understudy.env

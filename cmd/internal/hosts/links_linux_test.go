@@ -53,7 +53,7 @@ func (l link) write(c *cluster, h host) {
 	}
 }
 
-// check applies the limits of docs/limits.md to a transfer that has taken some time.
+// check applies the limits of docs/reference/limits.md to a transfer that has taken some time.
 func (l link) check(c *cluster, receiver host, took time.Duration) {
 	needed := time.Duration(l.megabytes) * 8 * time.Second / time.Duration(l.megabits)
 	amplification := float64(c.received(receiver)) / float64(l.bytes())

@@ -61,9 +61,9 @@ func TestEachExemptionIsUsed(t *testing.T) {
 	}
 }
 
-// The links of the rows are checked in docs/checks.md, by TestLinksLeadSomewhere.
+// The links of the rows are checked in docs/reference/checks.md, by TestLinksLeadSomewhere.
 func TestExemptionsAreWellFormed(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(root, "docs/checks.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/reference/checks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestExemptionsAreWellFormed(t *testing.T) {
 		}
 		for _, c := range strings.Fields(row.Checks) {
 			if c != exempt.Drills && c != exempt.Vacuous && !strings.Contains(checks, "`"+c+"`") {
-				t.Errorf("%s names the check %q, which docs/checks.md does not list", row.Name, c)
+				t.Errorf("%s names the check %q, which docs/reference/checks.md does not list", row.Name, c)
 			}
 		}
 	}

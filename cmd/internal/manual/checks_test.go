@@ -20,7 +20,7 @@ func TestChecksOfTheSimulator(t *testing.T) {
 			list.row(code(stringValue(c)), requirement(t, c.Doc, c.Names[0].Name+": "))
 		}
 	}
-	keepCurrent(t, "checks.md", "checks of the simulator", list.String())
+	keepCurrent(t, "reference/checks.md", "checks of the simulator", list.String())
 }
 
 func TestChecksOfRedisClients(t *testing.T) {
@@ -50,7 +50,7 @@ func TestChecksOfRedisClients(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	keepCurrent(t, "checks.md", "checks of Redis clients", list.String())
+	keepCurrent(t, "reference/checks.md", "checks of Redis clients", list.String())
 }
 
 func constantBlocks(t *testing.T, path string) (blocks []*ast.GenDecl) {

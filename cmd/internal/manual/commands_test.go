@@ -31,7 +31,7 @@ func TestCommands(t *testing.T) {
 		slices.Sort(groups[group])
 		list.row(group, code(groups[group]...))
 	}
-	keepCurrent(t, "redis.md", "commands", list.String())
+	keepCurrent(t, "use/redis.md", "commands", list.String())
 }
 
 // collectCommands adds the names in a reply of COMMAND DOCS to their groups.

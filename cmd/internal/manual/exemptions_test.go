@@ -14,13 +14,13 @@ func TestExemptions(t *testing.T) {
 		for _, row := range exempt.Rows(frontEnd) {
 			name := code(row.Name)
 			if row.Manual != "" {
-				name = "[" + name + "](" + row.Manual + ")"
+				name = "[" + name + "](../" + row.Manual + ")"
 			}
 			if row.Placement {
 				name += " (placement)"
 			}
 			list.row(name, code(strings.Fields(row.Checks)...), row.Reason)
 		}
-		keepCurrent(t, "checks.md", part, list.String())
+		keepCurrent(t, "reference/checks.md", part, list.String())
 	}
 }

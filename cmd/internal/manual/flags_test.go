@@ -52,7 +52,7 @@ func TestFlags(t *testing.T) {
 			delete(users, row)
 		})
 	}
-	keepCurrent(t, "configuration.md", "flags of serve", ofServe.String())
+	keepCurrent(t, "reference/configuration.md", "flags of serve", ofServe.String())
 
 	commands := func(row flagRow) string {
 		const many = 26
@@ -68,7 +68,7 @@ func TestFlags(t *testing.T) {
 	for _, row := range slices.SortedFunc(maps.Keys(users), byCommands) {
 		ofOthers.row(commands(row), row.name, row.initial, row.usage)
 	}
-	keepCurrent(t, "configuration.md", "flags of other commands", ofOthers.String())
+	keepCurrent(t, "reference/configuration.md", "flags of other commands", ofOthers.String())
 }
 
 // collectFlags records which commands have each flag.

@@ -30,5 +30,5 @@ func TestMetrics(t *testing.T) {
 	for _, row := range rows {
 		list.row(row...)
 	}
-	keepCurrent(t, "metrics.md", "metrics", list.String())
+	keepCurrent(t, "reference/metrics.md", "metrics", list.String())
 }

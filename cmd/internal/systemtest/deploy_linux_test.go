@@ -103,7 +103,7 @@ func TestUnitAllowsDirectSystemCalls(t *testing.T) {
 }
 
 func TestDeploymentsWithSecretAreStrict(t *testing.T) {
-	files := map[string]string{"install.md": firstMatch(t, "docs/install.md", `export .*UNDERSTUDY_SECRET_FILE.*`)}
+	files := map[string]string{"install.md": firstMatch(t, "docs/operate/install.md", `export .*UNDERSTUDY_SECRET_FILE.*`)}
 	entries, err := os.ReadDir(deployDir)
 	if err != nil {
 		t.Fatal(err)

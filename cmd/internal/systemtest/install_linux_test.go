@@ -20,15 +20,15 @@ func firstMatch(t *testing.T, file, pattern string) string {
 // A test in docs runs the command of the manual.
 func TestPackageAdvisesTheDocumentedInit(t *testing.T) {
 	const pattern = `understudy init --data-dir .* --replication-factor.*`
-	line := firstMatch(t, "docs/install.md", pattern)
+	line := firstMatch(t, "docs/operate/install.md", pattern)
 	if printed := firstMatch(t, "cmd/release/postinstall.sh", pattern); printed != line {
 		t.Errorf("the package advises %q, but the manual %q", printed, line)
 	}
 }
 
 func TestDocumentedRestoresAreComplete(t *testing.T) {
-	firstMatch(t, "docs/install.md", `understudy import .* --with-metadata`)
-	firstMatch(t, "docs/kubernetes.md", `"understudy","import",.*"--with-metadata"`)
+	firstMatch(t, "docs/operate/install.md", `understudy import .* --with-metadata`)
+	firstMatch(t, "docs/operate/kubernetes.md", `"understudy","import",.*"--with-metadata"`)
 }
 
 // Go looks for the system's CAs at this path, and the base image has none.

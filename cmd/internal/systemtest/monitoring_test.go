@@ -123,7 +123,7 @@ func TestEachAlertIsExplainedAndTested(t *testing.T) {
 			fires[c.Name], silent[c.Name] = fires[c.Name] || len(c.Alerts) > 0, silent[c.Name] || len(c.Alerts) == 0
 		}
 	}
-	manual, rules := fileText(t, "../../../docs/alerts.md"), alertRules(t)
+	manual, rules := fileText(t, "../../../docs/operate/alerts.md"), alertRules(t)
 	for _, r := range rules {
 		heading, known := map[string]string{"critical": "\n## Critical\n", "warning": "\n## Warning\n"}[r.Labels["severity"]]
 		if !known || r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
@@ -131,14 +131,14 @@ func TestEachAlertIsExplainedAndTested(t *testing.T) {
 		}
 		_, part, _ := strings.Cut(manual, heading)
 		if part, _, _ = strings.Cut(part, "\n## "); !strings.Contains(part, "\n### "+r.Alert+"\n") {
-			t.Errorf("docs/alerts.md has no section for %s under its severity", r.Alert)
+			t.Errorf("docs/operate/alerts.md has no section for %s under its severity", r.Alert)
 		}
 		if !fires[r.Alert] || !silent[r.Alert] {
 			t.Errorf("the rule tests must show %s both firing and not firing", r.Alert)
 		}
 	}
 	if sections := strings.Count(manual, "\n### Understudy"); sections != len(rules) {
-		t.Errorf("docs/alerts.md explains %d alerts, but there are %d", sections, len(rules))
+		t.Errorf("docs/operate/alerts.md explains %d alerts, but there are %d", sections, len(rules))
 	}
 }
 

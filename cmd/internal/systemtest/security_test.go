@@ -208,7 +208,7 @@ func secretLoad(t *testing.T, cluster *localCluster, config client.Config, passw
 	return progress, stop
 }
 
-// This follows docs/security.md with real processes. UNDERSTUDY_TEST_RELEASED may name the binary of an
+// This follows docs/operate/security.md with real processes. UNDERSTUDY_TEST_RELEASED may name the binary of an
 // earlier release for the cluster to start with.
 func TestIntroduceAndRotateSecret(t *testing.T) {
 	skipIfShort(t)

@@ -93,7 +93,7 @@ func TestTLSWrongFlags(t *testing.T) {
 // The manual's commands, run in a shell, must create certificates that nodes accept.
 func TestManualCertificates(t *testing.T) {
 	skipIfShort(t)
-	manual, err := os.ReadFile("../../../docs/security.md")
+	manual, err := os.ReadFile("../../../docs/operate/security.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 # Prometheus alert rules for Understudy. Add this file to rule_files, and give each cluster a scrape job of its own.
-# In the manual, docs/alerts.md has a section for each alert that says what to do.
+# In the manual, docs/operate/alerts.md has a section for each alert that says what to do.
 groups:
   - name: understudy
     rules:

@@ -1,4 +1,4 @@
-# Continuous archive of the cluster that "understudy gen kubernetes" describes. See docs/kubernetes.md.
+# Continuous archive of the cluster that "understudy gen kubernetes" describes. See docs/operate/kubernetes.md.
 
 # Unlike a Deployment, a StatefulSet starts no new pod while the old pod may still be writing.
 apiVersion: apps/v1

@@ -1,4 +1,4 @@
-# Daily backups of the cluster that "understudy gen kubernetes" describes. See docs/kubernetes.md.
+# Daily backups of the cluster that "understudy gen kubernetes" describes. See docs/operate/kubernetes.md.
 
 apiVersion: v1
 kind: PersistentVolumeClaim

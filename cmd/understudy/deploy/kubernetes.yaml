@@ -1,4 +1,4 @@
-# A three-node cluster. docs/kubernetes.md explains how to start, scale and update it.
+# A three-node cluster. docs/operate/kubernetes.md explains how to start, scale and update it.
 
 # Gives each pod a DNS name, so that nodes, Go clients and Sentinel clients can find it.
 apiVersion: v1
@@ -129,7 +129,7 @@ spec:
             - {name: secret, mountPath: /etc/understudy, readOnly: true} # a subPath mount would not receive a rotated secret
       volumes:
         - name: secret
-          secret: {secretName: understudy, defaultMode: 0440} # create it first, as docs/kubernetes.md shows
+          secret: {secretName: understudy, defaultMode: 0440} # create it first, as docs/operate/kubernetes.md shows
   volumeClaimTemplates:
     - metadata:
         name: data

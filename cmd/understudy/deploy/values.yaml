@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how to install, update and scale this chart.
+# docs/operate/kubernetes.md explains how to install, update and scale this chart.
 
 enabled: true # for the condition of a parent chart
 # The name with which all objects begin. The default is RELEASE, or RELEASE-understudy in a dependency. Another name is another cluster.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Compares the keys and function libraries of two RDB files, by loading each into a temporary redis-server, of version 7.0 or later.
-# The exit code is 0 if they are equal, 1 if they differ, and 2 if they cannot be compared. See docs/back-to-redis.md.
+# The exit code is 0 if they are equal, 1 if they differ, and 2 if they cannot be compared. See docs/operate/back-to-redis.md.
 set -Eeuo pipefail
 export LC_ALL=C
 unset REDISCLI_AUTH

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Completes RedisShake's copy of Understudy in Redis. Start it while the writers and RedisShake still run. It does the
 # slow work first, and then asks you to stop the writers. It deletes the keys in Redis that Understudy lacks.
-# See docs/back-to-redis.md.
+# See docs/operate/back-to-redis.md.
 set -euo pipefail
 export LC_ALL=C
 

@@ -17,7 +17,7 @@ const (
 	MinBytes = 512 * mib
 	// largeBytes is the budget from which on the data may use half.
 	largeBytes = 4096 * mib
-	// assumedBytes stands for the budget of a node that does not know it. It holds every size in docs/limits.md.
+	// assumedBytes stands for the budget of a node that does not know it. It holds every size in docs/reference/limits.md.
 	assumedBytes = 64 << 30
 )
 

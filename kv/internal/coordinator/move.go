@@ -15,7 +15,7 @@ import (
 
 // While the cluster map asks for another partition count or other rules, the coordinator moves one range of keys after
 // the other, each in a round of its own. The layout holds all progress, so any successor continues.
-// docs/internals/partitions.md explains the protocol.
+// docs/internals/moving-keys.md explains the protocol.
 
 // A mover is what the coordinator knows about a change of the partition count beyond one round.
 type mover struct {

@@ -52,7 +52,7 @@ func TestNumbersNeverChange(t *testing.T) {
 }
 
 func TestManualListsEveryLevel(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/releases.md")
+	manual, err := os.ReadFile("../../../docs/reference/releases.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestManualListsEveryLevel(t *testing.T) {
 			row = fmt.Sprintf("| %d | Current |", l.number)
 		}
 		if !strings.Contains(string(manual), "\n"+row) {
-			t.Errorf("docs/releases.md has no row that starts with %q", row)
+			t.Errorf("docs/reference/releases.md has no row that starts with %q", row)
 		}
 	}
 }

@@ -98,7 +98,7 @@ const maxPartitions = 1024
 // A collector turns the state of a node into metrics.
 type collector struct{ Sources }
 
-// allMetrics is complete once the package is initialized. 'make manual' lists them in docs/metrics.md.
+// allMetrics is complete once the package is initialized. 'make manual' lists them in docs/reference/metrics.md.
 var allMetrics []*prometheus.Desc
 
 func newDesc(name, help string, labels ...string) *prometheus.Desc {

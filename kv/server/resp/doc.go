@@ -82,5 +82,5 @@
 //	router.Unknown      UNKNOWN      may have taken effect; check before retrying
 //	router.Invalid      ERR          can never take effect
 //
-// docs/redis.md lists the commands and how they differ from Redis.
+// docs/use/redis.md lists the commands and how they differ from Redis.
 package resp

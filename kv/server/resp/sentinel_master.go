@@ -10,7 +10,7 @@ import (
 )
 
 // This file gives the connections of the Sentinel master their fencing token, and ends them when the role moves on.
-// docs/internals/master.md has the protocol.
+// docs/internals/membership.md has the protocol.
 
 // leaveTime is how long the subscribers of a former master stay connected, so that they receive +switch-master.
 const leaveTime = time.Second

@@ -36,7 +36,7 @@ func TestLastingWaitsAreNotesAndNotWarnings(t *testing.T) {
 }
 
 func TestTheManualListsEveryReasonToWait(t *testing.T) {
-	manual, err := os.ReadFile("../../../docs/slow-commands.md")
+	manual, err := os.ReadFile("../../../docs/operate/slow-commands.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +45,6 @@ func TestTheManualListsEveryReasonToWait(t *testing.T) {
 		want += "| " + strings.Join([]string{r.String(), r.Layer(), r.Awaits(), r.Remedy()}, " | ") + " |\n"
 	}
 	if !strings.Contains(strings.ReplaceAll(string(manual), "`", "")+"\n", want+"\n") {
-		t.Errorf("apart from backquotes, docs/slow-commands.md must have this table:\n%s", want)
+		t.Errorf("apart from backquotes, docs/operate/slow-commands.md must have this table:\n%s", want)
 	}
 }

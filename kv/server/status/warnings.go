@@ -176,7 +176,7 @@ func (s Cluster) replicaFindings() (list []finding) {
 			f.outlook, f.action = "it takes part once it has loaded its data", awaitCheck
 		case fault.stopped != "":
 			f.outlook = "after the grace period, another node takes the replica over if there is one"
-			f.action = "keep the node's log, and see docs/troubleshooting.md before you restart it"
+			f.action = "keep the node's log, and see docs/operate/troubleshooting.md before you restart it"
 		case fault.alone:
 			f.cause, f.action = "damaged, and there is no other replica to repair it from", "restore a backup, or see 'understudy recover --help'"
 		default:

@@ -247,7 +247,7 @@ func (c *Client) receive(timeout time.Duration) (v reply.Value, err error) {
 	}
 	// If the limit for unread replies is small, one client can exhaust it while the network delays the replies of
 	// another client. The node then closes the delayed connection, and the outcome of its commands is unknown
-	// (docs/redis.md).
+	// (docs/use/redis.md).
 	isAtLimit := err == nil && v.IsError() && bytes.Contains(v.Text, []byte(tooManyUnread))
 	if isAtLimit && c.Excuses(exempt.UnreadReplies, c.Conditions.UnreadBytes > 0) {
 		c.Disconnect()

@@ -37,7 +37,7 @@ func ErrorCode(v reply.Value) string {
 	return code
 }
 
-// judge returns what a reply means according to docs/guarantees.md and docs/redis.md. The problem is not empty if the
+// judge returns what a reply means according to docs/start/guarantees.md and docs/use/redis.md. The problem is not empty if the
 // manual does not allow the reply.
 func judge(c Command, v reply.Value, conditions Conditions) (outcome Outcome, problem string) {
 	if !v.IsError() {

@@ -128,7 +128,7 @@ func (f Faults) LeaveHealthy(node string, p Period) bool {
 }
 
 // HasStallingDisk reports whether a node's disk has stalled often enough before a given time that the cluster may mark it as
-// slow. The rule is in the section "Slow disks" of docs/leaders.md.
+// slow. The rule is in the section "Slow disks" of docs/operate/partitions.md.
 func (f Faults) HasStallingDisk(node string, at time.Duration) bool {
 	const minStalls, window = 3, 2 * time.Minute
 	stalls := 0

@@ -214,7 +214,7 @@ func (c *Client) Unpack(commands []Command, whole Result) []Result {
 }
 
 // GroupScript calls the commands in ARGV. Each command is preceded by its number of words. A full store refuses
-// commands only until the script's first write (docs/scripts.md), so a script that stops at such a refusal has no
+// commands only until the script's first write (docs/use/scripts.md), so a script that stops at such a refusal has no
 // effect.
 const GroupScript = `
 local replies, i = {}, 1

@@ -13,7 +13,7 @@ import (
 // conditions are the workloads and errors with which a complete campaign must combine every way to write.
 var conditions = []string{"pubsub", "events", "caches", "expiry", "replicas", "users", "OOM", "MISCONF"}
 
-// alwaysRejected are the commands that have no successful reply at the Redis port (docs/redis.md).
+// alwaysRejected are the commands that have no successful reply at the Redis port (docs/use/redis.md).
 var alwaysRejected = []string{"ACL LOAD", "ACL SAVE", "FUNCTION KILL", "OBJECT FREQ", "SCRIPT KILL", "SENTINEL"}
 
 // gaps describes the commands that have never succeeded, and the combinations of features that were never tried.

@@ -13,7 +13,7 @@ import (
 )
 
 // A real library is given nothing but the Sentinels, and its master suffers a lasting fault. Within the time that
-// docs/guarantees.md allows, its writes must succeed again. Afterwards none may fail or be slow, also when the node returns.
+// docs/start/guarantees.md allows, its writes must succeed again. Afterwards none may fail or be slow, also when the node returns.
 //
 // go-redis subscribes to +switch-master at the first Sentinel that answers. If that is the master's own Sentinel, the
 // client hears of no failover, and leaves only because the node closes its connections.
@@ -23,7 +23,7 @@ func TestSimulatedSentinelClientFailsOver(t *testing.T) {
 	}
 	const guarantee, timeout, lasts = 10 * time.Second, 6 * time.Second, 25 * time.Second
 	// A paused host still accepts connections, so go-redis waits there for four timeouts in a row, as it does with Redis: one for its
-	// command, and three for that host's Sentinel. That case therefore has the timeout that docs/libraries.md recommends.
+	// command, and three for that host's Sentinel. That case therefore has the timeout that docs/use/libraries.md recommends.
 	const shortTimeout = 2 * time.Second
 	for _, test := range []struct {
 		name    string

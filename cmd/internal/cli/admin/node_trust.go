@@ -70,7 +70,7 @@ func checkTrustable(v status.View, node ring.NodeID, partitions []int) error {
 			return fmt.Errorf("node %d has no replica of partition %d: see 'understudy status'", node, p)
 		}
 		if s, answered := v.Answers[node].Replica(p); !answered || s.Stopped != "" || s.Raft.Damaged {
-			return fmt.Errorf("the replica of partition %d on node %d is not running: see docs/comparing.md", p, node)
+			return fmt.Errorf("the replica of partition %d on node %d is not running: see docs/operate/recovery.md", p, node)
 		}
 	}
 	return nil
@@ -80,7 +80,7 @@ func checkTrustable(v status.View, node ring.NodeID, partitions []int) error {
 func (c comparedPartition) differingFrom(node ring.NodeID) (nodes []ring.NodeID, _ error) {
 	i := slices.IndexFunc(c.Replicas, func(r comparedReplica) bool { return r.Node == node })
 	if i < 0 || c.Replicas[i].State != stateDone {
-		return nil, fmt.Errorf("node %d has no digest of partition %d (%s): see docs/comparing.md", node, c.Partition, c.describeDigests())
+		return nil, fmt.Errorf("node %d has no digest of partition %d (%s): see docs/operate/recovery.md", node, c.Partition, c.describeDigests())
 	}
 	for _, r := range c.Replicas {
 		switch {

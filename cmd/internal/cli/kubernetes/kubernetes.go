@@ -24,7 +24,7 @@ func Command() *cobra.Command {
 	return cli.Group(&cobra.Command{
 		Use:   "kubernetes",
 		Short: "Run a step of the Helm chart, inside a pod",
-		Long:  "Run a step of the Helm chart, inside a pod. docs/kubernetes.md describes the chart.",
+		Long:  "Run a step of the Helm chart, inside a pod. docs/operate/kubernetes.md describes the chart.",
 	}, newCheck(), newPrepare(), newRoll())
 }
 

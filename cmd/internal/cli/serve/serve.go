@@ -52,7 +52,7 @@ If no cluster exists yet, it waits until you run 'understudy init' on one machin
 
 The node remembers its advertised addresses, its zone, its memory limit, and the paths of
 its secret, password and TLS files. SIGINT or SIGTERM shuts it down gracefully.
-docs/configuration.md has the details.`,
+docs/reference/configuration.md has the details.`,
 		Example: `  # Join a cluster, with a port that looks like a single Redis server:
   understudy serve --data-dir data --join 10.0.0.1:7100 \
     --advertise 10.0.0.2:7100 --advertise-standalone 10.0.0.2:6379

@@ -158,7 +158,7 @@ func newSimShow() *cobra.Command {
 	return &cobra.Command{
 		Use:   "show SCENARIO",
 		Short: "Print a built-in scenario, to read or edit it",
-		Long:  "Print the YAML file of a built-in scenario. docs/scenarios.md explains its fields.",
+		Long:  "Print the YAML file of a built-in scenario. docs/simulate/scenarios.md explains its fields.",
 		Example: `  understudy sim show leader-crash > mine.yaml
   understudy sim run mine.yaml`,
 		Args:              cli.Exactly(1),

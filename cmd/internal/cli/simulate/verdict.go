@@ -157,7 +157,7 @@ func (v verdict) result() string {
 	}
 	switch {
 	case v.worst == check.Violated:
-		return fmt.Sprintf("FAILED: %s did not pass, with %s: %s. See docs/checks.md. A check that is not listed may not have run.",
+		return fmt.Sprintf("FAILED: %s did not pass, with %s: %s. See docs/reference/checks.md. A check that is not listed may not have run.",
 			runs, campaign.FormatCount(len(v.failedChecks), "failed check"), strings.Join(v.failedChecks, ", "))
 	case v.worst == check.Vacuous:
 		return fmt.Sprintf("VACUOUS: no check failed, but %s did too little to prove anything. Give the scenario more time or more operations.", runs)

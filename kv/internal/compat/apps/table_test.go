@@ -33,7 +33,7 @@ func (t *table) get(c cell) (o outcome, found bool) {
 	return o, found
 }
 
-// print writes the Markdown table of docs/libraries.md for each partition count.
+// print writes the Markdown table of docs/use/libraries.md for each partition count.
 func (t *table) print(w io.Writer, counts []string) {
 	if len(t.outcomes) == 0 {
 		return

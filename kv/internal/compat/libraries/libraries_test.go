@@ -41,7 +41,7 @@ type driver func(task, key, id string) (int, error)
 
 var tasks = []string{"string", "hash", "list", "set", "zset", "transaction", "pop", "expiry"}
 
-// A library connects with the settings that docs/redis.md recommends.
+// A library connects with the settings that docs/use/redis.md recommends.
 type library func(t *testing.T, address string, cluster bool) driver
 
 func TestLibraries(t *testing.T) {

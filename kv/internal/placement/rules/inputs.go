@@ -1,5 +1,5 @@
 // Package rules decides which prefix rules a cluster should have, and in which partitions. The decisions are pure
-// functions of the cluster map and the nodes' statuses. docs/internals/rules.md explains them.
+// functions of the cluster map and the nodes' statuses. docs/internals/moving-keys.md explains them.
 package rules
 
 import (

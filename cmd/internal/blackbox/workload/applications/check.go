@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// The checks of availability. The rules are in the section "Availability" of docs/guarantees.md.
+// The checks of availability. The rules are in the section "Availability" of docs/start/guarantees.md.
 const (
 	// ApplicationsServed requires that every application is served again soon after a fault that leaves a healthy
 	// majority, and then keeps being served.

@@ -12,7 +12,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The checks of the Sentinel port. The rules are in docs/sentinel.md.
+// The checks of the Sentinel port. The rules are in docs/use/sentinel.md.
 const (
 	// EventsConsistent requires that a subscriber of the Sentinel port receives only events, and that these lead from each
 	// master that its node names to the next.

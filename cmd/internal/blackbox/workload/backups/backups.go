@@ -197,7 +197,7 @@ func (b *bank) takeBackup(c *driver.Client, impatient bool) bool {
 const maxTransfers = 3
 
 // excusesDelay reports whether a backup may have exceeded the usual patience by so much. A backup has no time limit while it makes
-// progress (docs/backup-reference.md).
+// progress (docs/operate/backup.md).
 func excusesDelay(c *driver.Client, delay time.Duration, overlapped bool) bool {
 	transfers := 1
 	if overlapped {
@@ -237,7 +237,7 @@ const (
 	disconnectedBackup = "client: no node"  // the node cannot reach its own peer port, or has no map yet
 )
 
-// isBackupRefusal reports whether docs/backup-reference.md allows an error that arrives after the given time.
+// isBackupRefusal reports whether docs/operate/backup.md allows an error that arrives after the given time.
 func isBackupRefusal(text string, after time.Duration) bool {
 	const shortestStall = 45 * time.Second // the stall timeout of a minute, measured by a fast clock
 	for _, allowed := range []string{busyWithBackup, stoppedBackup, disconnectedBackup, "LOADING"} {

@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The checks of the backup workload. The rules are in the section "What a backup holds" of docs/backup.md.
+// The checks of the backup workload. The rules are in the section "What a backup holds" of docs/operate/backup.md.
 const (
 	// BankBalances requires that audits find the same totals, and that the ledger explains the final balances.
 	BankBalances = "bank-balances"
@@ -54,7 +54,7 @@ type bankAudit struct {
 	parts []int
 	want  int
 	// mayBeEarly is set if a session may have read a state from before the bank was created
-	// (docs/guarantees.md#sessions).
+	// (docs/start/guarantees.md#sessions).
 	mayBeEarly bool
 }
 

@@ -174,7 +174,7 @@ func (t *tracker) start() bool {
 }
 
 // hasLostTarget reports whether a redirect was rejected because the node has closed the target's connection. A node
-// disconnects subscribers while it cannot reach a leader (docs/pubsub.md).
+// disconnects subscribers while it cannot reach a leader (docs/use/pubsub.md).
 func (t *tracker) hasLostTarget(rejected driver.Result) bool {
 	if !strings.Contains(string(rejected.Text), "redirect to does not exist") {
 		return false

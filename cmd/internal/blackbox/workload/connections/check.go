@@ -56,7 +56,7 @@ func (d *dialogue) listen(c *driver.Client) bool {
 }
 
 // isSetup reports whether libraries send a command once per connection. The state of the cluster never causes an error for
-// such a command (docs/redis.md). Others may return LOADING, as in Redis.
+// such a command (docs/use/redis.md). Others may return LOADING, as in Redis.
 func isSetup(line string) bool {
 	begins := func(name string) bool { return strings.HasPrefix(line, name) }
 	return slices.ContainsFunc([]string{"HELLO", "SELECT", "RESET", "CLIENT SET"}, begins)

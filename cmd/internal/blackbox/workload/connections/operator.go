@@ -167,7 +167,7 @@ func (o *operator) statistics() {
 	atLeast("keyspace_misses", 1)
 }
 
-// scripts checks that every node finds a loaded script, and that a node forgets it when it is flushed (docs/scripts.md).
+// scripts checks that every node finds a loaded script, and that a node forgets it when it is flushed (docs/use/scripts.md).
 func (o *operator) scripts() {
 	loaded := o.Exchange(driver.Write("SCRIPT", "LOAD", fmt.Sprintf("return '%s'", o.label)))[0]
 	if !loaded.OK() {

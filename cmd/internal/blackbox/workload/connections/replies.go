@@ -3,7 +3,7 @@ package connections
 import "strings"
 
 // fixedReplies are commands that change nothing, with the replies of Redis or of "Differences from Redis" in
-// docs/redis.md. Words in angle brackets stand for the types that depend on the version of the protocol.
+// docs/use/redis.md. Words in angle brackets stand for the types that depend on the version of the protocol.
 var fixedReplies = []expectation{
 	{"PING", "+PONG"},
 	{"PING hello", "$hello"},

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// The checks of keyspace notifications. The rules are in docs/notifications.md.
+// The checks of keyspace notifications. The rules are in docs/use/pubsub.md.
 const (
 	// EventsExact requires that a key gets only the events of its committed changes that the setting selects, each once
 	// and in order.

@@ -1,5 +1,5 @@
 // Package evictions is the workload that turns eviction on and overfills the memory. Its policies evict only keys with a
-// TTL, so its other keys must stay. The checks follow docs/eviction.md.
+// TTL, so its other keys must stay. The checks follow docs/use/eviction.md.
 package evictions
 
 import (

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// The checks of expiry. The rules are in the section "Expiry" of docs/guarantees.md.
+// The checks of expiry. The rules are in the section "Expiry" of docs/start/guarantees.md.
 const (
 	// ExpiredStaysAbsent requires that a key or field does not return once a client has seen it expire.
 	ExpiredStaysAbsent = "expired-stays-absent"
@@ -42,7 +42,7 @@ type expirySighting struct {
 	driver.Timing
 	text    string
 	present bool
-	// inSession is set if the command may have missed recent writes (docs/guarantees.md#sessions).
+	// inSession is set if the command may have missed recent writes (docs/start/guarantees.md#sessions).
 	inSession bool
 	hasTTL    bool
 	ttl       time.Duration // negative for none

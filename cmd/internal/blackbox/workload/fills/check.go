@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// The checks of the fills workload, which follow "Memory limit" and "Full disk" in docs/operations.md.
+// The checks of the fills workload, which follow "Memory limit" and "Full disk" in docs/operate/running.md.
 const (
 	// RefusalsHaveNoEffect requires that a refused write never creates its key, and that an accepted write does.
 	RefusalsHaveNoEffect = "refusals-have-no-effect"

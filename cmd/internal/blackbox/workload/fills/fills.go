@@ -142,7 +142,7 @@ func (f *fills) drawForm() fillForm {
 		"RPUSH KEY VALUE", "SADD KEY VALUE", "HSET KEY field VALUE", "ZADD KEY 1 VALUE", "XADD KEY * field VALUE",
 	}))}
 	preambles := []string{"--", "#!lua"}
-	if f.Conditions.MemoryBytes == 0 { // these scripts may exceed the memory limit, but must not exhaust a disk (docs/scripts.md)
+	if f.Conditions.MemoryBytes == 0 { // these scripts may exceed the memory limit, but must not exhaust a disk (docs/use/scripts.md)
 		preambles = append(preambles, "#!lua flags=allow-oom", "redis.call('DEL', KEYS[1])")
 	}
 	if f.Rand.IntN(3) == 0 {
@@ -189,7 +189,7 @@ func (f *fills) free(key *fillKey) {
 	const attempts = 3
 	ways := []driver.Way{driver.Plain, driver.Transaction}
 	// An exhausted disk rejects all scripts that may write. A full store also rejects a script that travels in pieces,
-	// because it could need more memory (docs/operations.md).
+	// because it could need more memory (docs/operate/running.md).
 	if !f.Excuses(exempt.PartialRefusals, f.Conditions.VolumeBytes > 0 || f.Conditions.LargeBytes <= 4*len(driver.GroupScript)) {
 		ways = append(ways, driver.Scripted)
 	}

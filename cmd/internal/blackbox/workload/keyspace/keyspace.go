@@ -257,7 +257,7 @@ func (c *keyspaceClient) add(steps []keyspaceStep, r driver.Result) {
 	c.history = append(c.history, g)
 }
 
-// list runs a command that reads each partition at a different moment (docs/guarantees.md). It therefore records the
+// list runs a command that reads each partition at a different moment (docs/start/guarantees.md). It therefore records the
 // presence of each key as a separate read.
 func (c *keyspaceClient) list() {
 	began := c.Now()
@@ -289,7 +289,7 @@ func (c *keyspaceClient) randomKey() (found []string, complete bool) {
 	return []string{string(r.Text)}, false
 }
 
-// scan follows a cursor to its end. A cursor is valid on every node, and inside and outside scripts (docs/redis.md).
+// scan follows a cursor to its end. A cursor is valid on every node, and inside and outside scripts (docs/use/redis.md).
 func (c *keyspaceClient) scan() (found []string, complete bool) {
 	const maxPages = 10_000
 	options := driver.Pick(c.Rand, [][]string{nil, {"COUNT", "1"}, {"COUNT", "2", "MATCH", c.pattern()}, {"TYPE", "string", "COUNT", "1"}})

@@ -16,7 +16,7 @@ import (
 )
 
 // LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory is free. Otherwise they delay
-// others only until they are closed. A fast client is never closed (docs/limits.md).
+// others only until they are closed. A fast client is never closed (docs/reference/limits.md).
 const LaggardsHarmNobody = "laggards-harm-nobody"
 
 const (

@@ -13,7 +13,7 @@ import (
 )
 
 // PausedClientsKept requires that a client which pauses for minutes gets all its replies and messages, unless others need its
-// memory. Even then it gets no wrong reply, and no message after a gap. A client that has left takes no job (docs/limits.md).
+// memory. Even then it gets no wrong reply, and no message after a gap. A client that has left takes no job (docs/reference/limits.md).
 const PausedClientsKept = "paused-clients-kept"
 
 // A pause is what a client has seen when it continues.

@@ -14,7 +14,7 @@ import (
 )
 
 // LoadsApplyOnce requires that each SET of a pipeline has its own outcome, and takes effect at most once and in order,
-// although a node combines such commands (docs/redis.md).
+// although a node combines such commands (docs/use/redis.md).
 const LoadsApplyOnce = "loads-apply-once"
 
 // A loadedKey is a new key to which one pipeline has sent SET NX with the values 0, 1 and so on.

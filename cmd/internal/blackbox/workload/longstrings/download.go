@@ -12,7 +12,7 @@ import (
 )
 
 // A downloader reads the long strings with the Go client, which also fetches them in parts. It uses sessions only where
-// they guarantee fresh reads (docs/go.md), so the same check applies to all its reads.
+// they guarantee fresh reads (docs/use/go.md), so the same check applies to all its reads.
 type downloader struct {
 	// The Go clients are separate, because a router remembers the newest write that any of its sessions has seen.
 	reader, tokenSource *goclient.Client

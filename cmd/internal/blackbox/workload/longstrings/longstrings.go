@@ -18,7 +18,7 @@ import (
 )
 
 // StringsReadWhole requires that a read of a long string returns a value that the string had during the read, although
-// the node fetches it in parts (docs/limits.md).
+// the node fetches it in parts (docs/reference/limits.md).
 const StringsReadWhole = "strings-read-whole"
 
 // A longString is a key that one client changes while others read it.

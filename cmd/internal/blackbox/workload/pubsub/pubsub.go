@@ -211,7 +211,7 @@ func (p *pubsub) publishSeries(c *driver.Client, w driver.Way) {
 // unpredictableScript also asks about a channel whose name changes with every run, so the coordinator has to run it.
 const unpredictableScript = "redis.call('pubsub', 'numsub', 'pubsub:at:' .. redis.call('time')[2])" + driver.GroupScript
 
-// A script that raises an error keeps its effects, and one that exceeds a limit is undone (docs/scripts.md).
+// A script that raises an error keeps its effects, and one that exceeds a limit is undone (docs/use/scripts.md).
 var (
 	raisingScript = strings.Replace(driver.GroupScript, "return replies", "error('raised')", 1)
 	undoneScript  = strings.Replace(driver.GroupScript, "return replies", "return #string.rep('x', 2^27)", 1)

@@ -9,7 +9,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// The checks of blocking queues. The rules are in the section "Blocking" of docs/redis.md.
+// The checks of blocking queues. The rules are in the section "Blocking" of docs/use/redis.md.
 const (
 	// QueuesDeliverOnce requires that each pushed element is popped once or stays in its queue.
 	QueuesDeliverOnce = "queues-deliver-once"
@@ -164,7 +164,7 @@ func (push *queuePush) isAheadOf(other *queuePush) bool {
 }
 
 // checkOrder requires that a pop has left no element that it should have taken. Only an element that was in its queue
-// throughout the pop counts, because a timeout need not have found all keys empty at one moment (docs/guarantees.md).
+// throughout the pop counts, because a timeout need not have found all keys empty at one moment (docs/start/guarantees.md).
 func (c *queueCheck) checkOrder(pop *queuePop) {
 	for i, item := range pop.taken {
 		for _, later := range pop.taken[i+1:] {
@@ -230,7 +230,7 @@ func (c *queueCheck) mayTimeOut(pop *queuePop) bool {
 }
 
 // wasDrained reports whether a stopping node may have let a pop time out early. The rule is in the section "Draining clients" of
-// docs/limits.md. A node that has crashed sends no reply.
+// docs/reference/limits.md. A node that has crashed sends no reply.
 func (c *queueCheck) wasDrained(pop *queuePop) bool {
 	isStop := func(f driver.Fault) bool { return f.Effect == driver.Down }
 	return pop.inPipeline && slices.ContainsFunc(c.faults.Of(pop.node, driver.Period{From: pop.Ended, To: pop.Ended}), isStop)

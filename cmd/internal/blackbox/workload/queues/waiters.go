@@ -87,7 +87,7 @@ func (r *waiterRound) block(w *driver.Waiter) {
 	if !slices.Contains(keys, r.key) {
 		keys[0] = r.key
 	}
-	const maxBlockingBytes = 1 << 20 // see docs/limits.md
+	const maxBlockingBytes = 1 << 20 // see docs/reference/limits.md
 	if r.crowds && crowd*len(strings.Join(keys, "")) <= maxBlockingBytes {
 		keys = slices.Repeat(keys, crowd)
 	}

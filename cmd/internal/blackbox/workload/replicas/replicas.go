@@ -207,7 +207,7 @@ func (c *replicaClient) announce() {
 		publish := driver.Write(driver.Pick(c.Rand, []string{"PUBLISH", "PUBLISH", "SPUBLISH"}), replicaNotes, index)
 		note := []driver.Command{driver.Pick(c.Rand, []driver.Command{publish, publish, driver.Write("SET", fmt.Sprint(replicaNotes, index), 1)})}
 		var before []driver.Command
-		if c.isClusterConnection() { // even on a cluster connection, a message waits for the earlier writes (docs/pubsub.md)
+		if c.isClusterConnection() { // even on a cluster connection, a message waits for the earlier writes (docs/use/pubsub.md)
 			if w == driver.Large || (c.Conditions.LargeBytes < driver.CheapLargeBytes && c.Rand.IntN(2) == 0) { // this delays the append
 				before = []driver.Command{driver.Write("LREM", step.Keys[0].Name, 0, strings.Repeat("p", c.Conditions.LargeBytes+1)).MayFail()}
 			}

@@ -17,7 +17,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// The checks of cluster connections. The rules are in the section "Cluster connections" of docs/redis.md.
+// The checks of cluster connections. The rules are in the section "Cluster connections" of docs/use/redis.md.
 const (
 	// RedirectsCorrect requires that MOVED and CROSSSLOT follow the rules of Redis Cluster.
 	RedirectsCorrect = "redirects-correct"

@@ -13,7 +13,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The checks of streams. The rules are in the section "Guarantees" of docs/streams.md.
+// The checks of streams. The rules are in the section "Guarantees" of docs/use/redis.md.
 const (
 	// StreamsKeepEntries requires that an entry is added once, with a rising ID, and that reads skip no entry.
 	StreamsKeepEntries = "streams-keep-entries"

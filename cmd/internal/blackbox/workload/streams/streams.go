@@ -328,7 +328,7 @@ func (s *streams) wakeFollowers(c *driver.Client, some []*streamHistory, waiters
 	}
 }
 
-// dismissConsumer deletes the group or the stream of a blocked consumer, which must receive the error of docs/streams.md.
+// dismissConsumer deletes the group or the stream of a blocked consumer, which must receive the error of docs/use/redis.md.
 func (s *streams) dismissConsumer(c *driver.Client, some []*streamHistory, w *driver.Waiter, running *sync.WaitGroup) {
 	const groupGone = "NOGROUP the consumer group this client was blocked on no longer exists"
 	const streamGone = "UNBLOCKED the stream key no longer exists"

@@ -48,7 +48,7 @@ func (h *history) expectUnreadWritesIgnored(w *driver.Workload) {
 // fault of the node may have ended the first, for example with a restart.
 func (u unansweredWrite) wasUnread(faults driver.Faults) bool {
 	const injectionTime, travelTime = 10 * time.Millisecond, 200 * time.Millisecond
-	const minLength = time.Second // see docs/guarantees.md
+	const minLength = time.Second // see docs/start/guarantees.md
 	own := faults.Of(u.node, u.Period)
 	if len(own) != 1 || len(faults.Of(u.node, own[0].Period)) != 1 {
 		return false

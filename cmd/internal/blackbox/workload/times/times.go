@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// ScriptTimeRises requires that the results of TIME rise among the scripts that share a key (docs/scripts.md).
+// ScriptTimeRises requires that the results of TIME rise among the scripts that share a key (docs/use/scripts.md).
 const ScriptTimeRises = "script-time-rises"
 
 // timesScript appends the time in microseconds to each of its keys. It first calls TIME as often as its argument says.
@@ -69,7 +69,7 @@ func checkTimes(key string, list []string, at, clockError time.Duration, tally *
 	previous := int64(0)
 	for _, text := range list {
 		n, _ := strconv.ParseInt(text, 10, 64)
-		mayGoBack := clockError > time.Second && previous-n <= clockError.Microseconds() // see docs/scripts.md
+		mayGoBack := clockError > time.Second && previous-n <= clockError.Microseconds() // see docs/use/scripts.md
 		if n <= previous && !tally.Excuses(exempt.WrongClocks, mayGoBack) {
 			return []check.Violation{driver.NewViolation(ScriptTimeRises, at,
 				"scripts have appended the time %d and then %s to %s", previous, text, key)}

@@ -86,7 +86,7 @@ func (h *twinHistory) check() (violations []check.Violation) {
 
 // excusesDifference reports whether two different replies may still come from equal keys.
 func (h *twinHistory) excusesDifference(r twinReply) bool {
-	const maxLuaErrorBytes = 16 << 10 // see docs/scripts.md
+	const maxLuaErrorBytes = 16 << 10 // see docs/use/scripts.md
 	isEstimate := slices.Contains([]string{"memory|usage", "object|idletime", "object|freq"}, r.command.row.Name)
 	if h.Excuses(exempt.Estimates, isEstimate && r.subject.Kind == ':' && r.reference.Kind == ':') {
 		return true

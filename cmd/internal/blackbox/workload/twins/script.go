@@ -66,7 +66,7 @@ func (t *twins) sendGuessing(commands []twinCommand) []driver.Result {
 	return results
 }
 
-// replayUntilError replays a script that has raised an error. It keeps its earlier writes (docs/scripts.md).
+// replayUntilError replays a script that has raised an error. It keeps its earlier writes (docs/use/scripts.md).
 func (t *twins) replayUntilError(commands []twinCommand, subject driver.Result) bool {
 	var record twinReply
 	for _, c := range commands {

@@ -288,7 +288,7 @@ func (t *twins) runGroup(commands []twinCommand) bool {
 // mayBeSent reports whether sending a command in the way w gives the same reply as sending it plainly, apart from the
 // reply's types.
 func (c twinCommand) mayBeSent(w driver.Way) bool {
-	const maxUnpacked = 8000 // docs/scripts.md
+	const maxUnpacked = 8000 // docs/use/scripts.md
 	switch {
 	case w == guessing && c.row.Name == "spop": // the reference needs to know the popped members, and a script error would hide them
 		return false

@@ -79,7 +79,7 @@ func newMove(t *testing.T, redisProgram, partitions string) *move {
 
 // readPage saves the page's configuration and keeps its shell blocks, with the addresses of this test's servers.
 func (m *move) readPage(addresses *strings.Replacer) {
-	page, err := os.ReadFile(root + "/docs/back-to-redis.md")
+	page, err := os.ReadFile(root + "/docs/operate/back-to-redis.md")
 	check(m.t, err)
 	for _, block := range regexp.MustCompile("(?s)```(sh|toml)\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
 		text := addresses.Replace(block[2])

@@ -1,4 +1,4 @@
-// Package redisshake_test runs the commands and the configuration of docs/back-to-redis.md against three server
+// Package redisshake_test runs the commands and the configuration of docs/operate/back-to-redis.md against three server
 // processes and a Redis. Run it with make redisshake.
 package redisshake_test
 

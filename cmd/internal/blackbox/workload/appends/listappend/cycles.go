@@ -95,7 +95,7 @@ func (c *checker) addDependencies(g graph) {
 }
 
 // addConnectionOrder orders the commands of a pipeline. A write whose outcome is unknown may take effect after later
-// commands (docs/guarantees.md), so it precedes nothing.
+// commands (docs/start/guarantees.md), so it precedes nothing.
 func (c *checker) addConnectionOrder(g graph) {
 	previous := map[string]int{} // the last committed transaction of the pipeline, by key or under the empty key
 	for t, transaction := range c.history {

@@ -58,7 +58,7 @@ var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
 func checksum(b []byte) uint64 { return ^crc64.Update(math.MaxUint64, jones, b) }
 
 // Decode returns the keys of a file. The file must have the lowest RDB version that can represent its data, as
-// docs/backup.md specifies.
+// docs/operate/backup.md specifies.
 func Decode(file []byte) (map[Key]Value, error) {
 	end := len(file) - checksumBytes
 	if end < headerBytes || binary.LittleEndian.Uint64(file[end:]) != checksum(file[:end]) {

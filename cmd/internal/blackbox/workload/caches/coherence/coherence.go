@@ -1,4 +1,4 @@
-// Package coherence checks a history of client-side caches against the guarantees of docs/caching.md.
+// Package coherence checks a history of client-side caches against the guarantees of docs/use/caching.md.
 //
 // A later invalidation would hide a lost invalidation, so the clients change each key only a few times. An entry that
 // missed its last invalidation then stays in the cache until the end, when it differs from the store.

@@ -1,4 +1,4 @@
-// Package delivery checks a history of publishers and subscribers against the guarantees of docs/pubsub.md.
+// Package delivery checks a history of publishers and subscribers against the guarantees of docs/use/pubsub.md.
 //
 // The guaranteed order is partial. The check splits it into chains, each of which is totally ordered: the messages of one
 // command, of one connection and of one key. A subscriber must receive its part of every chain in order and without a gap.

@@ -87,7 +87,7 @@ func (c *checker) checkLogs(in *inbox) {
 // missing the earlier message at that moment, and returns false after a violation.
 func (c *checker) checkPair(in *inbox, earlier, later published, shared string) bool {
 	at := in.arrivals[later.ID]
-	// A subscription may receive an older message that was still on its way when it began (docs/pubsub.md).
+	// A subscription may receive an older message that was still on its way when it began (docs/use/pubsub.md).
 	wasOpen := func(s *Subscription) bool {
 		return s.Matches(earlier.Target) && s.Confirmed != 0 && s.Confirmed < at && (s.Ended == 0 || at < s.Ended)
 	}

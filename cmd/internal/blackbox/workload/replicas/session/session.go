@@ -1,4 +1,4 @@
-// Package session checks a list-append history from replica ports against the guarantees of docs/replica-reads.md.
+// Package session checks a list-append history from replica ports against the guarantees of docs/use/replica-reads.md.
 //
 // Sequential consistency is strict serializability without the real-time order, so package listappend checks it. This
 // package adds the cases in which a read must still be fresh.

@@ -1,4 +1,4 @@
-// Package permission checks the history of one restricted user against the guarantees of docs/users.md.
+// Package permission checks the history of one restricted user against the guarantees of docs/operate/users.md.
 //
 // A node that is cut off keeps its old rules, so any of several versions of the user may apply to a command. The
 // candidates begin with the newest version that the node was known to enforce when the command was sent. They end with
