@@ -98,9 +98,14 @@ func (s sessionReader) read(callers int, duration time.Duration, afterWrites boo
 	return latencies
 }
 
-// expectQuick requires that 95% of one caller's reads take less than a limit.
+// expectQuick requires that 95% of one caller's reads take less than a limit. Writes are slow, so it needs more time for a hundred
+// reads between them. Among fewer reads, two long syncs of the near follower would exceed 5%.
 func (s sessionReader) expectQuick(when string, limit time.Duration, afterWrites bool) {
-	latencies, slow := s.read(1, 2*time.Second, afterWrites), 0
+	duration := 2 * time.Second
+	if afterWrites {
+		duration = 7 * time.Second
+	}
+	latencies, slow := s.read(1, duration, afterWrites), 0
 	for _, latency := range latencies {
 		if latency >= limit {
 			slow++
