@@ -230,6 +230,8 @@ type Input struct {
 	// Close, if not zero, asks a leader to close its state up to this stamp. The caller repeats it in each step until
 	// Output.Closed or a committed entry has reached the stamp.
 	Close Stamp
+	// Announce asks a leader for an extra round of heartbeats, which tell the followers its commit index and its closed stamp.
+	Announce bool
 	// ReadDirectly reports that the caller has relied on [Replica.MayRead] since the last step. That counts as
 	// activity, so the group does not quiesce and lose its lease.
 	ReadDirectly bool
@@ -245,7 +247,7 @@ type Input struct {
 // hasWork reports whether in contains a request that a leader must act on.
 func (in *Input) hasWork() bool {
 	return len(in.Proposals) > 0 || in.NoOp || len(in.Reads)+len(in.FollowerReads) > 0 || in.ReadDirectly || in.Close > 0 ||
-		in.Change != nil || in.Transfer != None
+		in.Announce || in.Change != nil || in.Transfer != None
 }
 
 // A Proposal is a command for the log.
@@ -487,6 +489,9 @@ func (r *Replica) Step(in *Input) *Output {
 		r.continueChange(l)
 		r.dropRemoved(l)
 		r.closeUpTo(l, in.Close)
+		if in.Announce {
+			r.startRound(l)
+		}
 		r.confirmReads(l)
 		r.postponeSpares(l, !in.SharesJournal && !in.Lean)
 		r.replicate(l)

@@ -52,6 +52,9 @@ func (n *replicaNetwork) step() {
 		to := m.To.Node
 		body := store.Reply{Verdict: store.Applied, Results: []store.Result{{Code: store.OK}}}.AppendTo(nil)
 		a := dueAnswer{n.Time + n.trip[to], to, message.Response{ID: q.ID, Outcome: message.Done, Leader: 1, Body: body, Observed: 1}}
+		if q.Hold > 0 {
+			n.holds = append(n.holds, q.Hold)
+		}
 		switch {
 		case isProbe(q):
 			n.probes++
@@ -60,8 +63,7 @@ func (n *replicaNetwork) step() {
 			}
 		case !q.Read:
 			a.response.Observed, a.response.Stamp = 0, q.Seen+1
-		case q.Hold > 0:
-			n.holds = append(n.holds, q.Hold)
+		case q.Hold > 0 && to != 1:
 			a.at += q.Hold / 10
 		case n.behind[to]:
 			n.reads[to]++
@@ -243,7 +245,7 @@ func TestNearFollowerRacesTheDistantLeader(t *testing.T) {
 		n.run(session, get("a"))
 		n.run(session, put("a"))
 		n.reads, n.holds = [4]int{}, nil
-		if took := n.run(session, get("a")); took != 5*ms || n.reads[1] != 1 || !slices.Equal(n.holds, []time.Duration{30 * ms}) {
+		if took := n.run(session, get("a")); took != 5*ms || n.reads[1] != 1 || !slices.Equal(n.holds, []time.Duration{30 * ms, 30 * ms}) {
 			t.Errorf("%+v: the read took %v, the nodes got %v copies, and the holds were %v", config, took, n.reads[1:], n.holds)
 		}
 	}

@@ -89,8 +89,12 @@ func (p *partition) sendSessionReads(ctx actors.Context) {
 		t.loads = p.replica(to).node
 		t.loads.inFlight++
 		a.timers.set(&t.timer, t, a.now+t.patience())
+		q.Hold = p.holdTime(t)
 		p.route(to).Send(ctx, q)
-		p.holdAtFollower(ctx, t, q)
+		if q.Hold > 0 {
+			p.route(t.refusedBy).Send(ctx, q)
+		}
+		t.refusedBy = 0
 	}
 }
 
@@ -103,17 +107,13 @@ func (t *readAttempt) stopWaiting() {
 	}
 }
 
-// holdAtFollower sends a read that is going to a distant leader also back to the near follower that has just refused it. The
-// follower holds this copy in case it catches up first. It cannot tell whether it will, so the leader's copy does not wait.
-func (p *partition) holdAtFollower(ctx actors.Context, t *readAttempt, q message.Request) {
-	follower := t.refusedBy
-	t.refusedBy = 0
-	if follower == 0 || t.round > 0 || t.call.sentTo != t.leader || q.Download != 0 {
-		return
+// holdTime is positive if a read that is going to a distant leader should also go back to the near follower that has just refused
+// it. The follower holds this copy in case it catches up first. It cannot tell whether it will, so the leader's copy does not wait.
+func (p *partition) holdTime(t *readAttempt) time.Duration {
+	if t.refusedBy == 0 || t.round > 0 || t.call.sentTo != t.leader || t.call.download != nil {
+		return 0
 	}
-	if q.Hold = p.timeSaved(follower, t.leader); q.Hold > 0 {
-		p.route(follower).Send(ctx, q)
-	}
+	return p.timeSaved(t.refusedBy, t.leader)
 }
 
 // nextReplica returns the best replica that a read has not tried in this round, or zero. The shortlist is for a read that

@@ -54,7 +54,7 @@ type Request struct {
 	// that, or a write that the query has missed could be stamped below the session's position.
 	Close raft.Stamp
 	// Hold is how long a follower that has not reached the stamp may keep a session read, instead of refusing it at once.
-	// The wire format has whole microseconds.
+	// At a leader, it makes heartbeats more frequent for a few seconds. The wire format has whole microseconds.
 	Hold time.Duration
 	// AtFollower lets a follower answer a linearizable query from its own state: see [raft.Input.FollowerReads].
 	AtFollower bool

@@ -17,7 +17,7 @@ func TestInputIsReset(t *testing.T) {
 		Change: new(raft.Change), Transfer: raft.Anyone, Liveness: make([]raft.Liveness, 1), MovedTo: make([]raft.ID, 1),
 		CapturedBytes: 1, Closing: true, Close: 1, FollowerReads: make([]uint64, 1), ReadDirectly: true, SharesJournal: true,
 		LastResorts: make([]raft.ID, 1), IsSnapshotStale: func() bool { return true }, Fetching: raft.FetchReport{Index: 1},
-		Ended: make([]raft.ID, 1), Busy: true, Lean: true, WithTime: func([]byte, raft.Stamp, raft.Stamp) []byte { return nil },
+		Ended: make([]raft.ID, 1), Busy: true, Lean: true, Announce: true, WithTime: func([]byte, raft.Stamp, raft.Stamp) []byte { return nil },
 	}
 	for i := range reflect.TypeOf(in).NumField() {
 		if reflect.ValueOf(in).Field(i).IsZero() {

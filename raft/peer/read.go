@@ -154,6 +154,9 @@ func (p *Peer) receiveRead(ctx actors.Context, q *message.Request, c client) {
 	if q.Hold > 0 {
 		r.heldUntil = ctx.Now() + min(q.Hold, maxHold)
 	}
+	if q.Hold > 0 && p.leadingTerm() != 0 {
+		p.sessions.announceUntil = ctx.Now() + announceTime
+	}
 	p.reads.byNumber[r.number] = r
 	p.moveRead(r, arrived)
 }

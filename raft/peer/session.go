@@ -19,10 +19,27 @@ import (
 // maxHold limits [message.Request.Hold].
 const maxHold = 200 * time.Millisecond
 
+// After a session's write, followers lag behind that session until their next heartbeat, also in other partitions. If that has sent a
+// read to a distant leader, the leader sends heartbeats every announceInterval for announceTime.
+const (
+	announceInterval = 20 * time.Millisecond
+	announceTime     = 3 * time.Second
+)
+
 // sessionReads is the state of a peer's session reads.
 type sessionReads struct {
 	closed raft.Stamp // the last [raft.Output.Closed] whose entries are all applied
 	counts message.SessionReads
+
+	announcedAt, announceUntil time.Duration // see [raft.Input.Announce]
+}
+
+// nextAnnouncement returns when the leader's next extra heartbeats are due.
+func (p *Peer) nextAnnouncement() time.Duration {
+	if due := p.sessions.announcedAt + announceInterval; due < p.sessions.announceUntil && p.leadingTerm() != 0 {
+		return due
+	}
+	return raft.Never
 }
 
 // servesSessions reports whether the log has enabled session reads.

@@ -62,6 +62,34 @@ func TestFollowerHoldsSessionReads(t *testing.T) {
 	}
 }
 
+func TestHeldReadQuickensTheLeadersHeartbeats(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &sessionTape{} }, 1, 2, 3)
+	s.elect()
+	heartbeatsIn := func(d time.Duration) (n int) {
+		for ; d > 0; d -= 10 * time.Millisecond {
+			sent := messages(s.take())
+			for _, m := range sent {
+				if m.Kind == raft.Heartbeat && m.To == 2 {
+					n++
+				}
+			}
+			s.answerAs2(sent)
+			s.pass(10 * time.Millisecond)
+		}
+		return n
+	}
+	q := sessionQuery(1, 1)
+	s.turn(q)
+	usual := heartbeatsIn(time.Second)
+	q.Hold = 30 * time.Millisecond
+	s.turn(q)
+	quickened := heartbeatsIn(time.Second)
+	heartbeatsIn(3 * time.Second)
+	if later := heartbeatsIn(time.Second); usual > 11 || quickened < 50 || later > 11 {
+		t.Errorf("the leader sent %d heartbeats a second, then %d, and later %d", usual, quickened, later)
+	}
+}
+
 func TestSessionReadWaitsForFollowersBacklog(t *testing.T) {
 	m := &directTape{}
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = m }, 1, 2, 3)

@@ -66,6 +66,9 @@ func (p *Peer) completeInput(ctx actors.Context) {
 // step passes the collected input to the replica, and returns the replica's output.
 func (p *Peer) step(ctx actors.Context) *raft.Output {
 	p.input.Now, p.input.Wall = ctx.Now(), raft.StampOf(ctx.Wall())
+	if p.input.Now >= p.nextAnnouncement() {
+		p.input.Announce, p.sessions.announcedAt = true, p.input.Now
+	}
 	if len(p.input.Proposals) > 0 {
 		first := &p.input.Proposals[0]
 		first.After = max(first.After, p.machine.RoomAfter())
@@ -151,7 +154,7 @@ func (p *Peer) settleReads(ctx actors.Context, out *raft.Output) (deadline time.
 	p.serveUnlocked(ctx)
 
 	p.refuseUnconfirmedReads(ctx, out.Refused)
-	deadline = min(holdDue, p.endWaits(ctx))
+	deadline = min(holdDue, p.nextAnnouncement(), p.endWaits(ctx))
 	p.notifyOfJob(ctx) // only the requests that still wait need a notice
 	return deadline
 }
@@ -208,7 +211,7 @@ func resetInput(in *raft.Input) {
 	}
 	in.Messages, in.Proposals, in.Reads = reuse(in.Messages), reuse(in.Proposals), reuse(in.Reads)
 	in.NoOp, in.Close, in.Change, in.Transfer, in.Liveness, in.Ended = false, 0, nil, raft.None, nil, nil
-	in.FollowerReads, in.ReadDirectly = reuse(in.FollowerReads), false
+	in.FollowerReads, in.ReadDirectly, in.Announce = reuse(in.FollowerReads), false, false
 }
 
 // maxReused is the capacity of the longest list that is kept for the next turn.
