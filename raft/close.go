@@ -50,6 +50,15 @@ func (r *Replica) closeUpTo(l *leader, want Stamp) {
 	r.close(l, max(want, r.nextStamp(l)-1))
 }
 
+// announce handles [Input.Announce].
+func (r *Replica) announce(l *leader) {
+	const renewalAge = TermStampGap * 4 / 5 // leaves time to commit the entry
+	if r.closing && r.nextStamp(l) > r.log.stamp(r.log.last())+renewalAge && r.accepts(l, Proposal{}) {
+		r.appendOwn(l, NoOp, Proposal{})
+	}
+	r.startRound(l)
+}
+
 // noteClosed records a closed stamp, which takes effect once the entry at index is delivered.
 func (r *Replica) noteClosed(index Index, stamp Stamp) {
 	if stamp > r.announced.stamp {

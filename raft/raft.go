@@ -231,6 +231,7 @@ type Input struct {
 	// Output.Closed or a committed entry has reached the stamp.
 	Close Stamp
 	// Announce asks a leader for an extra round of heartbeats, which tell the followers its commit index and its closed stamp.
+	// If it could soon close no further, it also appends an empty entry.
 	Announce bool
 	// ReadDirectly reports that the caller has relied on [Replica.MayRead] since the last step. That counts as
 	// activity, so the group does not quiesce and lose its lease.
@@ -490,7 +491,7 @@ func (r *Replica) Step(in *Input) *Output {
 		r.dropRemoved(l)
 		r.closeUpTo(l, in.Close)
 		if in.Announce {
-			r.startRound(l)
+			r.announce(l)
 		}
 		r.confirmReads(l)
 		r.postponeSpares(l, !in.SharesJournal && !in.Lean)

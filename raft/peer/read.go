@@ -20,10 +20,10 @@ type read struct {
 	replyBytes   int           // see [message.Request.ReplyBytes]
 	notify       uint64        // see [message.Request.Notify]
 	reached      raft.Stamp    // the session's position, or zero
-	heldUntil    time.Duration // see [message.Request.Hold]; zero if the client has not asked for that
+	hold         time.Duration // see [message.Request.Hold]
 	linearizable bool
 	at           raft.Stamp    // the wall clock at its first attempt, or zero
-	since        time.Duration // when it began to wait for a lock, for memory or for its link
+	since        time.Duration // when it began to wait for a closed stamp, for a lock, for memory or for its link
 	noticeAt     time.Duration // see [noticeRound.notify]
 	heldBytes    int           // the length of its result, if it has waited for its link
 }
@@ -151,11 +151,8 @@ func (p *Peer) receiveRead(ctx actors.Context, q *message.Request, c client) {
 	if p.features.sequential {
 		r.reached, r.linearizable = max(q.Reached, q.Close), q.Reached == 0
 	}
-	if q.Hold > 0 {
-		r.heldUntil = ctx.Now() + min(q.Hold, maxHold)
-	}
-	if q.Hold > 0 && p.leadingTerm() != 0 {
-		p.sessions.announceUntil = ctx.Now() + announceTime
+	if r.inSession() {
+		r.since, r.hold = ctx.Now(), min(q.Hold, maxHold)
 	}
 	p.reads.byNumber[r.number] = r
 	p.moveRead(r, arrived)
@@ -191,11 +188,14 @@ func (p *Peer) releaseSessionReads(ctx actors.Context, closed raft.Stamp) (deadl
 	p.reads.removeIf(forClosedStamp, func(r *read) bool {
 		switch {
 		case p.hasReached(r.reached):
+			if r.inSession() && (r.hold > 0 || p.input.Now > r.since+announceInterval) {
+				p.keepAnnouncing()
+			}
 			p.moveRead(r, stampClosed)
 		case p.leadingTerm() != 0 || applying:
 			return false
-		case p.input.Now < r.heldUntil:
-			deadline = min(deadline, r.heldUntil)
+		case p.input.Now < r.since+r.hold:
+			deadline = min(deadline, r.since+r.hold)
 			return false
 		default:
 			p.redirectSessionRead(ctx, r)
@@ -379,7 +379,7 @@ func (p *Peer) refuseRead(ctx actors.Context, r *read) {
 
 // redirectSessionRead is refuseRead for a session read that a follower cannot answer.
 func (p *Peer) redirectSessionRead(ctx actors.Context, r *read) {
-	if !r.isProbe() && r.heldUntil == 0 { // a held read has been refused before
+	if !r.isProbe() && r.hold == 0 { // a held read has been refused before
 		p.sessions.counts.Redirected++
 	}
 	p.refuseRead(ctx, r)

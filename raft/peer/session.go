@@ -19,11 +19,11 @@ import (
 // maxHold limits [message.Request.Hold].
 const maxHold = 200 * time.Millisecond
 
-// After a session's write, followers lag behind that session until their next heartbeat, also in other partitions. If that has sent a
-// read to a distant leader, the leader sends heartbeats every announceInterval for announceTime.
+// A session that writes is ahead of all followers until their next heartbeat, and ahead of a quiet partition until its next entry. Over
+// long distances, that makes its reads slow. A leader that meets such a read announces its closed stamp every announceInterval for announceTime.
 const (
 	announceInterval = 20 * time.Millisecond
-	announceTime     = 3 * time.Second
+	announceTime     = 5 * time.Second
 )
 
 // sessionReads is the state of a peer's session reads.
@@ -32,6 +32,13 @@ type sessionReads struct {
 	counts message.SessionReads
 
 	announcedAt, announceUntil time.Duration // see [raft.Input.Announce]
+}
+
+// keepAnnouncing is called when a session read has been slow because it was ahead of a replica.
+func (p *Peer) keepAnnouncing() {
+	if p.leadingTerm() != 0 {
+		p.sessions.announceUntil = p.input.Now + announceTime
+	}
 }
 
 // nextAnnouncement returns when the leader's next extra heartbeats are due.

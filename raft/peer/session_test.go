@@ -73,6 +73,7 @@ func TestHeldReadQuickensTheLeadersHeartbeats(t *testing.T) {
 					n++
 				}
 			}
+			s.saved()
 			s.answerAs2(sent)
 			s.pass(10 * time.Millisecond)
 		}
@@ -83,8 +84,12 @@ func TestHeldReadQuickensTheLeadersHeartbeats(t *testing.T) {
 	usual := heartbeatsIn(time.Second)
 	q.Hold = 30 * time.Millisecond
 	s.turn(q)
+	last := s.raft().Last
 	quickened := heartbeatsIn(time.Second)
-	heartbeatsIn(3 * time.Second)
+	heartbeatsIn(5 * time.Second)
+	if added := s.raft().Last - last; added < 5 || added > 7 {
+		t.Errorf("the leader appended %d entries in order to keep closing stamps", added)
+	}
 	if later := heartbeatsIn(time.Second); usual > 11 || quickened < 50 || later > 11 {
 		t.Errorf("the leader sent %d heartbeats a second, then %d, and later %d", usual, quickened, later)
 	}

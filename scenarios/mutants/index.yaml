@@ -1468,7 +1468,7 @@
   scenarios: [mirrors]
   checks: [staleness-is-bounded]
 
-# Changes in place, and the cost of snapshots
+# The choice of a replica
 - id: QR01
   bug: a router does not measure the latency of replicas
   scenarios: [quickest-replica]
@@ -1489,6 +1489,12 @@
   bug: a session asks a distant follower right after its own write
   scenarios: [quickest-replica]
   checks: [reads-find-quick-replicas]
+- id: QR06
+  bug: a leader keeps its usual heartbeats while sessions outrun a near follower
+  scenarios: [quickest-replica]
+  checks: [reads-find-quick-replicas]
+
+# Changes in place, and the cost of snapshots
 - id: P01
   bug: an undo does not restore a collection that was changed in place
   scenarios: [all-types]

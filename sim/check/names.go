@@ -90,7 +90,7 @@ const (
 	// ReadsFindQuickReplicas: session reads go to the nearest replica, leave it while it is slow, and spread over equal replicas.
 	//
 	// A read that follows its session's write takes no second distant round trip. A near follower answers it if it catches up
-	// before the distant leader can answer.
+	// before the distant leader can answer. A session that rarely writes stays with its near replicas in all partitions.
 	ReadsFindQuickReplicas = "reads-find-quick-replicas"
 )
 

@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/message"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/check"
@@ -19,10 +21,11 @@ const (
 	adaptationTime = 3 * time.Second
 )
 
-// A sessionReader is a new client, which reads one key in sessions.
+// A sessionReader is a new client, which reads some keys in sessions.
 type sessionReader struct {
 	*drill
 	router actors.Ref
+	keys   [][]byte
 }
 
 // findQuickestReplica puts the servers far apart, and a client beside one follower. Later, that client is far from all servers.
@@ -33,7 +36,7 @@ func (d *drill) findQuickestReplica() {
 	r, chance := d.run, d.run.plan.Seed.Stream("quickest replica")
 	config, client, near := r.clientConfig(), r.clients[0].Node, d.followers()[chance.IntN(2)]
 	config.Zone = []string{"", "misspelled"}[chance.IntN(2)]
-	s := sessionReader{d, r.world.Spawn(client, "reader", router.NewActor(config))}
+	s := sessionReader{d, r.world.Spawn(client, "reader", router.NewActor(config)), [][]byte{d.key("hot")}}
 	d.cleanup = append(d.cleanup, func() { r.world.Send(s.router, router.Shut{}) })
 	separate := func(a, b actors.NodeID, trip time.Duration) (undo func()) {
 		undo = r.network.Add(farLink, network.Slow{A: a, B: b, Wait: trip / 2})
@@ -48,36 +51,51 @@ func (d *drill) findQuickestReplica() {
 			separate(client, a, farTrip)
 		}
 	}
-	s.expectQuick("beside a follower", farTrip, false)
+	s.expectQuick("beside a follower", farTrip, 0)
 
 	restore := separate(client, near, 4*farTrip)
-	s.read(1, adaptationTime, false)
-	s.expectQuick("while that follower is slow", 2*farTrip, false)
+	s.read(1, adaptationTime, 0)
+	s.expectQuick("while that follower is slow", 2*farTrip, 0)
 	restore()
-	s.read(1, adaptationTime, false)
-	s.expectQuick("after that follower has recovered", farTrip, false)
+	s.read(1, adaptationTime, 0)
+	s.expectQuick("after that follower has recovered", farTrip, 0)
+
+	everywhere := sessionReader{d, s.router, d.keysHeldBy(near)}
+	everywhere.expectQuick("of several partitions, between rare writes of their session", farTrip, 19)
 
 	stopWriting := s.keepWriting()
-	s.expectQuick("after their own writes to a busy partition", farTrip, true)
+	s.expectQuick("after their own writes to a busy partition", farTrip, 1)
 	stopWriting()
 
 	separate(client, near, farTrip)
-	s.read(1, adaptationTime, false)
-	s.expectQuick("after their own writes, far from all replicas", farTrip*3/2, true)
+	s.read(1, adaptationTime, 0)
+	s.expectQuick("after their own writes, far from all replicas", farTrip*3/2, 1)
 	s.expectSpread()
 }
 
-// read makes callers read for some time, each in a new session, and returns the latencies. With afterWrites, each read follows a write.
-func (s sessionReader) read(callers int, duration time.Duration, afterWrites bool) (latencies []time.Duration) {
+// keysHeldBy returns a key of each partition that has a replica on a node.
+func (d *drill) keysHeldBy(node actors.NodeID) (keys [][]byte) {
+	for p := range d.run.partitions() {
+		if slices.Contains(d.run.monitor.consensus.Configuration(groupAt(p)).Voters, raft.ID(node)) {
+			keys = append(keys, []byte(d.keyAt(p, "hot")))
+		}
+	}
+	return keys
+}
+
+// read makes callers read the keys in turn for some time, each in a new session, and returns the latencies. Unless readsPerWrite is zero,
+// that many reads follow each of a caller's writes.
+func (s sessionReader) read(callers int, duration time.Duration, readsPerWrite int) (latencies []time.Duration) {
 	w := s.run.world
 	end, running := w.Now()+duration, callers
-	var next func(session *router.Session, write bool)
-	next = func(session *router.Session, write bool) {
+	var next func(session *router.Session, n int)
+	next = func(session *router.Session, n int) {
 		if w.Now() >= end {
 			running--
 			return
 		}
-		q, began := s.newRequest(store.Op{Kind: store.Get, Key: s.key("hot")}), w.Now()
+		q, began := s.newRequest(store.Op{Kind: store.Get, Key: s.keys[n%len(s.keys)]}), w.Now()
+		write := readsPerWrite > 0 && n%(readsPerWrite+1) == 0
 		if write {
 			q.Ops[0].Kind = store.Put
 		}
@@ -87,12 +105,12 @@ func (s sessionReader) read(callers int, duration time.Duration, afterWrites boo
 			if !write {
 				latencies = append(latencies, w.Now()-began)
 			}
-			w.After(2*time.Millisecond, func() { next(session, afterWrites && !write) })
+			w.After(2*time.Millisecond, func() { next(session, n+1) })
 		}
 		s.submit(s.router, q)
 	}
 	for range callers {
-		next(router.NewSession(router.SessionConfig{}), afterWrites)
+		next(router.NewSession(router.SessionConfig{}), 0)
 	}
 	s.run.waitFor(func() bool { return running == 0 }, duration+2*healLimit)
 	return latencies
@@ -100,12 +118,12 @@ func (s sessionReader) read(callers int, duration time.Duration, afterWrites boo
 
 // expectQuick requires that 95% of one caller's reads take less than a limit. Writes are slow, so it needs more time for a hundred
 // reads between them. Among fewer reads, two long syncs of the near follower would exceed 5%.
-func (s sessionReader) expectQuick(when string, limit time.Duration, afterWrites bool) {
+func (s sessionReader) expectQuick(when string, limit time.Duration, readsPerWrite int) {
 	duration := 2 * time.Second
-	if afterWrites {
+	if readsPerWrite > 0 {
 		duration = 7 * time.Second
 	}
-	latencies, slow := s.read(1, duration, afterWrites), 0
+	latencies, slow := s.read(1, duration, readsPerWrite), 0
 	for _, latency := range latencies {
 		if latency >= limit {
 			slow++
@@ -136,7 +154,7 @@ func (s sessionReader) expectSpread() {
 			answers[e.From.Node]++
 		}
 	})
-	reads := len(s.read(64, time.Second, false))
+	reads := len(s.read(64, time.Second, 0))
 	for _, n := range append(s.followers(), s.leader()) {
 		s.require(6*answers[n] >= reads, check.ReadsFindQuickReplicas, "node %v answered %d of %d reads of a hot key", n, answers[n], reads)
 	}
