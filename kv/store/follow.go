@@ -35,7 +35,8 @@ type quietPage struct{ read, list, user uint64 }
 const defaultMirrorBytes = 8 << 20
 
 // follow runs a [Follow]. It waits only for a round that may write a key with the prefix, because only then does a release
-// precede the next round. Rounds that read could follow each other forever.
+// precede the next round. Rounds that read could follow each other forever. An incomplete page does not wait, because the mirror hides
+// it until a later page has the round's changes. Otherwise the pages of all loads would be built at the release, before the next round.
 func (s *Store) follow(o *Op) Result {
 	m := &s.mirrors
 	if m.lists == nil {
@@ -45,11 +46,15 @@ func (s *Store) follow(o *Op) Result {
 	if list == nil {
 		return Result{Code: OutOfMemory}
 	}
-	if s.participant.pending != nil && list.IsLocked(m.steppedAt) {
-		s.metLock = true
+	isLocked := s.participant.pending != nil && list.IsLocked(m.steppedAt)
+	page, visits := follow.Page{Complete: true}, 0
+	if !isLocked || m.lists.ExpectedBytes(o.DB, string(o.Key), o.Value) > 0 {
+		page, visits = list.Read(o.Value, followedState{s}, s.stamp, s.scale)
+	}
+	if isLocked && page.Complete {
+		s.metLock, s.steps = true, s.steps+uint64(visits)
 		return Result{Code: Aborted}
 	}
-	page, visits := list.Read(o.Value, followedState{s}, s.stamp, s.scale)
 	page.Layout, page.Time = s.Layout(), s.env.Now
 	list.Pace(&page, o.Value)
 	encoded := page.AppendTo(nil)

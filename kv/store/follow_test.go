@@ -66,6 +66,18 @@ func TestFollowWaitsOnlyForRoundsThatWriteThePrefix(t *testing.T) {
 	}
 }
 
+func TestOnlyTheLastPageOfALoadWaitsForARound(t *testing.T) {
+	long := strings.Repeat("x", 200<<10)
+	f := newFollower(t, "set m:1 "+long, "set m:2 "+long)
+	f.logAt(roundTime, stepOps(stepID(1, 1), StepID{}, "set m:1 a", "set m:2 b")...)
+	f.follows("reset m:1=" + long)
+	f.follows("locked")
+	f.logAt(roundTime, stepOps(stepID(2, 0), stepID(1, 1))...)
+	if page := f.follows("m:1=a m:2=b"); !page.Complete {
+		t.Error("the load is incomplete")
+	}
+}
+
 func TestFollowWaitsForARoundThatMayHaveReadAnExpiredKey(t *testing.T) {
 	f := newFollower(t, "set m:1 a px 10")
 	f.logAt(roundTime, stepOps(stepID(1, 1), StepID{}, "get m:1")...)

@@ -14,8 +14,8 @@ import (
 // MaxValueBytes is the length of the longest string that a page carries.
 const MaxValueBytes = 1 << 20
 
-// A Page holds some of the keys that a mirror lacks. It is read from a state in which no round has locked a key with the prefix
-// in order to write it. All stamps in it are at most the stamp of that state.
+// A Page holds some of the keys that a mirror lacks. A complete page is read from a state in which no round has locked a key with
+// the prefix in order to write it. All stamps in it are at most the stamp of that state.
 type Page struct {
 	// Reset says that the page begins a load, because the read had no cursor or the replica cannot continue from it. Earlier
 	// pages then no longer count, and a key is absent unless this page or a later page has it.
@@ -100,10 +100,18 @@ func (it *Item) appendTo(b []byte) []byte {
 	return field.AppendFixed64(b, 6, it.UnchangedUntil)
 }
 
+// minItemBytes is the length of an item that has only a version.
+const minItemBytes = 11
+
 // DecodePage is the inverse of [Page.AppendTo]. The result aliases b.
 func DecodePage(b []byte) (Page, error) {
-	var p Page
-	r := field.NewReader(b)
+	items := 0
+	for r := field.NewReader(b); r.Next(); {
+		if r.Number == 7 {
+			items++
+		}
+	}
+	p, r := Page{Items: slices.Grow([]Item(nil), min(items, len(b)/minItemBytes))}, field.NewReader(b)
 	for r.Next() {
 		switch r.Number {
 		case 1:

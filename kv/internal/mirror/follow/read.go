@@ -1,6 +1,8 @@
 package follow
 
 import (
+	"slices"
+
 	"github.com/understudy-kv/understudy/raft/scale"
 )
 
@@ -67,7 +69,9 @@ func (ls *Lists) ExpectedBytes(db uint8, prefix string, encoded []byte) int {
 
 // addChanges adds the changed keys that the scan has passed, and reports whether all fit. Otherwise it moves the cursor to the last one.
 func (w *pageWriter) addChanges(changes []change, c *cursor, state State, limit int) bool {
-	added := map[string]bool{}
+	expected := min(len(changes), 256)
+	added := make(map[string]bool, expected)
+	w.Items = slices.Grow(w.Items, expected)
 	for i, e := range changes {
 		w.visits++
 		if (c.isLoading && e.key >= c.nextScanned) || added[e.key] {
