@@ -79,8 +79,8 @@ func (m *Mirror) Changes(ctx context.Context) iter.Seq2[[]Change, error] {
 	return func(yield func([]Change, error) bool) {
 		watcher, changed := m.client.router.WatchMirror(m.keys)
 		defer watcher.Close()
-		for isFirst := true; ; isFirst = false {
-			taken, err := watcher.Take()
+		for isFirst := true; ; {
+			taken, ok, err := watcher.Take()
 			if err = m.reason(err); err == nil {
 				err = context.Cause(ctx)
 			}
@@ -88,8 +88,11 @@ func (m *Mirror) Changes(ctx context.Context) iter.Seq2[[]Change, error] {
 				yield(nil, err)
 				return
 			}
-			if (isFirst || len(taken) > 0) && !yield(convertChanges(taken), nil) {
-				return
+			if ok && (isFirst || len(taken) > 0) {
+				if !yield(convertChanges(taken), nil) {
+					return
+				}
+				isFirst = false
 			}
 			select {
 			case <-changed:
@@ -220,7 +223,12 @@ func (c *Client) mgetMirrored(ctx context.Context, keys []string) (found map[str
 }
 
 func (m *Mirror) covers(keys []string) bool {
-	return !slices.ContainsFunc(keys, func(key string) bool { return !strings.HasPrefix(key, m.prefix) })
+	for _, key := range keys {
+		if !strings.HasPrefix(key, m.prefix) {
+			return false
+		}
+	}
+	return true
 }
 
 func (m *Mirror) read(ctx context.Context, s *router.Session, keys []string, values []router.MirrorValue) bool {

@@ -153,6 +153,42 @@ func TestMirrorAnswersSessionsFromMemory(t *testing.T) {
 	expect("a closed mirror", false, "[1 true <nil>]", list(s.GetString(ctx, "{m}a"))...)
 }
 
+// Either mirror may lag behind the other, but no session may read an older value than one of them has reported.
+func TestReadUnderOverlappingMirrors(t *testing.T) {
+	c, traces := connectWithHook(t)
+	ctx, writer := soon(t), connect()
+	wide, narrow := openMirror(t, c, "{m}"), openMirror(t, c, "{m}a")
+	loops := []*changeLoop{followChanges(t, wide), followChanges(t, narrow)}
+	read := func(when, want string) (fromMemory bool) {
+		t.Helper()
+		if got, _, err := c.Session(client.SessionConfig{}).GetString(ctx, "{m}a"); got != want {
+			t.Fatalf("%s: got %q, %v, want %q", when, got, err, want)
+		}
+		all := traces.take()
+		if len(all) != 1 {
+			t.Fatalf("%s: one read has %d traces", when, len(all))
+		}
+		return all[0].Attempts == 0
+	}
+	traces.take()
+	for n := range 60 {
+		value := strconv.Itoa(n)
+		must(writer.Set(ctx, "{m}a", value))
+		loops[n/2%2].await(map[string]string{"{m}a": value})
+		read("after a change", value)
+	}
+
+	last := openMirror(t, c, "{m}", client.MaxMemory(1000))
+	must(writer.Set(ctx, "{m}long", strings.Repeat("x", 1000)))
+	followChanges(t, last).expectEnd(client.ErrMirrorTooLarge)
+	loops[1].await(map[string]string{"{m}a": "59"})
+	wide.Close()
+	traces.take()
+	if !read("after the other mirrors have ended", "59") {
+		t.Error("the remaining mirror has not answered")
+	}
+}
+
 // The writer raises three keys in turn, of which the second is not mirrored. No reader may see them in another order.
 func TestMirrorKeepsTheOrderThroughFaults(t *testing.T) {
 	if testing.Short() {

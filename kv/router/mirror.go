@@ -39,6 +39,7 @@ type Mirror struct {
 	config MirrorConfig
 	// wantedInterval is the shortest [readInterval] of the reads since the actor last looked, or zero if there were none.
 	wantedInterval counter
+	sessions       counter // the last Session.stripe that it has assigned
 
 	lock    readWriteLock
 	keys    *mirror.Copy // nil before the actor has a map, and after the end
@@ -90,8 +91,10 @@ func (m *Mirror) initReader(r *mirror.Reader, s *Session) {
 }
 
 func (m *Mirror) read(s *Session, r *mirror.Reader, keys []string, values []MirrorValue) (stamp uint64, outcome MirrorOutcome) {
-	m.lock.RLock()
-	defer m.lock.RUnlock()
+	if s.stripe.Load() == 0 {
+		s.stripe.Store(m.sessions.Add(1))
+	}
+	defer m.lock.lockForReading(s.stripe.Load()).RUnlock()
 	if m.cluster == 0 || m.err != nil || !m.admits(s) {
 		return 0, MirrorUncovered
 	}
@@ -123,8 +126,7 @@ func (m *Mirror) admits(s *Session) bool {
 // Age returns how old the keys may be: the mirror has every write that was acknowledged more than this long ago. After the end, it
 // also returns the reason.
 func (m *Mirror) Age() (time.Duration, error) {
-	m.lock.RLock()
-	defer m.lock.RUnlock()
+	defer m.lock.lockForReading(0).RUnlock()
 	if m.keys == nil {
 		return never, m.err
 	}
@@ -137,8 +139,8 @@ type MirrorWatcher struct {
 	watcher *mirror.Watcher
 }
 
-// Watch returns a watcher of a mirror that has opened. The actor calls changed when there is something to take after there was
-// nothing, and when the mirror ends. The function must not block, or use the mirror.
+// Watch returns a watcher of a mirror that has opened. The actor calls changed when there is something to take, once after each
+// Take, and when the mirror ends. The function must not block, or use the mirror.
 func (m *Mirror) Watch(changed func()) *MirrorWatcher {
 	m.lock.Lock()
 	defer m.lock.Unlock()
@@ -149,21 +151,21 @@ func (m *Mirror) Watch(changed func()) *MirrorWatcher {
 	return w
 }
 
-// Take returns all strings at its first call, and then the changes since the last call, in the order of their keys. It fails once the
-// mirror has ended.
-func (w *MirrorWatcher) Take() ([]MirrorChange, error) {
-	batch, err := w.takeBatch()
-	return batch.Changes(), err
+// Take returns all strings at its first call, and then the changes since the last call, in the order of their keys. During a long
+// update, it takes nothing and reports false. It fails once the mirror has ended.
+func (w *MirrorWatcher) Take() (changes []MirrorChange, ok bool, err error) {
+	batch, ok, err := w.takeBatch()
+	return batch.Changes(), ok, err
 }
 
-func (w *MirrorWatcher) takeBatch() (mirror.Batch, error) {
+func (w *MirrorWatcher) takeBatch() (batch mirror.Batch, ok bool, err error) {
 	m := w.mirror
 	m.lock.Lock()
 	defer m.lock.Unlock()
-	if m.err != nil {
-		return mirror.Batch{}, m.err
+	if m.err == nil {
+		batch, ok = m.keys.Take(w.watcher)
 	}
-	return m.keys.Take(w.watcher), nil
+	return batch, ok, m.err
 }
 
 // Close ends the watcher.

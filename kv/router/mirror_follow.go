@@ -51,6 +51,10 @@ type mirrorState struct {
 	waiting   list[*MirrorRead]
 	interval  time.Duration // the shortest readInterval of the sessions
 	readUntil time.Duration // until then, interval holds and the mirror counts as being read
+
+	layout      uint64    // the number of the layout that the pollers follow
+	answered    []*poller // the pollers with an answer; the copy may be busy with the first
+	updateTimer timer
 }
 
 // A poller reads the pages of one partition for a mirror.
@@ -63,7 +67,8 @@ type poller struct {
 	next      pollUrgency
 	awaited   uint64 // the highest stamp that a session has waited for
 
-	call      *Call // nil unless a read is under way
+	call      *Call          // nil unless a read is under way
+	answer    *mirror.Answer // nil unless the copy has yet to apply the last read
 	timer     timer
 	askedAt   time.Duration // when the last read began
 	roundTrip time.Duration // how long the last read took, or never if it has not completed the partition's pages
@@ -85,6 +90,15 @@ func (a *Actor) openMirror(m *Mirror) {
 	a.mirrors.pushBack(&m.place)
 }
 
+// Release implements [actors.Releaser].
+func (a *Actor) Release() {
+	for k := a.mirrors.first; k != nil; k = k.next {
+		if keys := k.value.keys; keys != nil {
+			keys.Release()
+		}
+	}
+}
+
 // startMirrors begins the loads of new mirrors, once there is a map.
 func (a *Actor) startMirrors() {
 	for k := a.mirrors.last; k != nil && len(a.partitions) > 0 && k.value.keys == nil; {
@@ -102,7 +116,7 @@ func (a *Actor) startMirrors() {
 func (m *Mirror) adjustPollers() {
 	followed := m.keys.Partitions()
 	before := m.pollers
-	m.pollers = make([]*poller, slices.Max(followed)+1)
+	m.pollers, m.layout = make([]*poller, slices.Max(followed)+1), m.keys.Layout().Number
 	for _, p := range followed {
 		if p < len(before) && before[p] != nil {
 			m.pollers[p], before[p] = before[p], nil
@@ -148,7 +162,7 @@ func (m *Mirror) schedule() {
 }
 
 func (f *poller) schedule() {
-	if f.call != nil {
+	if f.call != nil || f.answer != nil {
 		return
 	}
 	m, a := f.mirror, f.mirror.actor
@@ -227,34 +241,68 @@ func (f *poller) finish(c *Call, askedAt time.Duration) {
 	case !page.Quiet:
 		f.next = max(f.next, pollSoon)
 	}
-	f.update(&mirror.Answer{Page: page, Stamp: c.Stamp, Closed: uint64(f.session.Position()), AskedAt: askedAt})
+	f.answer = &mirror.Answer{Page: page, Stamp: c.Stamp, Closed: uint64(f.session.Position()), AskedAt: askedAt}
+	m.answered = append(m.answered, f)
+	if len(m.answered) == 1 {
+		m.applyAnswers()
+	}
 }
 
-// update passes an answer to the mirror's copy, and continues with whatever has waited for it.
-func (f *poller) update(answer *mirror.Answer) {
+// applyAnswers passes the pollers' answers to the copy, in their order. A long update gets one slice in each turn of the actor, so that
+// it delays no call. A pause follows it, in which sessions and watchers can use the copy.
+func (m *Mirror) applyAnswers() {
+	a := m.actor
+	for len(m.answered) > 0 {
+		f, isLong := m.answered[0], m.keys.IsBusy()
+		if f.noticeID != 0 && !f.applySlice() {
+			a.timers.set(&m.updateTimer, m, a.now)
+			return
+		}
+		if m.err != nil {
+			return
+		}
+		m.answered = slices.Delete(m.answered, 0, 1)
+		if isLong && len(m.answered) > 0 {
+			a.timers.set(&m.updateTimer, m, a.now+busyInterval)
+			return
+		}
+	}
+}
+
+func (m *Mirror) expire(actors.Context) { m.applyAnswers() }
+
+// applySlice applies a slice of the poller's answer. After the last slice, it continues with whatever has waited for the answer, and
+// reports true.
+func (f *poller) applySlice() (isDone bool) {
 	m, a := f.mirror, f.mirror.actor
 	m.noteReads()
-	layout := m.keys.Layout().Number
 
 	m.lock.Lock()
-	isCurrent := m.keys.Update(f.partition, answer, a.now, m.isRead())
+	if !m.keys.IsBusy() {
+		m.keys.BeginUpdate(f.partition, f.answer, a.now, m.isRead())
+	}
+	isDone, isCurrent := m.keys.ContinueUpdate(a.config.Scale)
 	isTooLarge := m.keys.Bytes() > m.config.MaxBytes
-	opens := m.cluster == 0 && !isTooLarge && m.keys.IsLoaded()
+	opens := isDone && m.cluster == 0 && !isTooLarge && m.keys.IsLoaded()
 	if opens {
 		m.cluster = a.maps.current.Cluster
 	}
 	m.lock.Unlock()
 
+	if !isDone {
+		return false
+	}
+	f.answer = nil
 	if isTooLarge {
 		m.end(m.tooLargeError())
-		return
+		return true
 	}
 	if isCurrent {
 		f.roundTrip = a.now - f.askedAt
 	} else {
 		f.next = max(f.next, pollSoon)
 	}
-	if m.keys.Layout().Number != layout {
+	if m.keys.Layout().Number != m.layout {
 		m.adjustPollers()
 	}
 	if opens {
@@ -262,6 +310,7 @@ func (f *poller) update(answer *mirror.Answer) {
 	}
 	m.retryWaiting()
 	m.schedule()
+	return true
 }
 
 // handleFailure repeats a read after a pause, or ends the mirror if that cannot help.
@@ -304,7 +353,11 @@ func (m *Mirror) end(err *Error) {
 
 	m.place.remove()
 	stopPollers(m.pollers)
-	m.pollers = nil
+	m.pollers, m.answered = nil, nil
+	m.updateTimer.remove()
+	if keys != nil {
+		keys.Release()
+	}
 	m.retryWaiting()
 	if m.cluster == 0 {
 		m.config.Opened(err)

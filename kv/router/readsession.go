@@ -31,6 +31,7 @@ type Session struct {
 	cluster  watermark // the ID of the cluster, from the first call on
 
 	announcements counter // the count that was last passed to CatchUp
+	stripe        counter // of the locks of mirrors; zero until it reads a mirror
 
 	// Only the actor uses these after NewSession.
 	claim token // from config.After, until it is verified

@@ -43,8 +43,45 @@ func (g *guarded[T]) store(value T) {
 	g.value = value
 }
 
-// A readWriteLock lets other goroutines read what an [Actor] changes in place.
-type readWriteLock struct{ sync.RWMutex }
+// A readWriteLock lets other goroutines read what an [Actor] changes in place. A reader locks one of several stripes, so that readers
+// on different cores do not write to the same cache line.
+type readWriteLock struct {
+	// The gate stops all new readers while a writer waits. Otherwise they could keep a preempted reader from releasing its stripe.
+	gate     sync.RWMutex
+	isClosed atomic.Bool
+	stripes  [16]struct {
+		_ [48]byte
+		sync.RWMutex
+	}
+	_ [48]byte
+}
+
+// lockForReading locks the stripe of any number, and returns it for RUnlock.
+func (l *readWriteLock) lockForReading(number uint64) *sync.RWMutex {
+	if l.isClosed.Load() {
+		l.gate.RLock()
+		defer l.gate.RUnlock()
+	}
+	stripe := &l.stripes[number%uint64(len(l.stripes))].RWMutex
+	stripe.RLock()
+	return stripe
+}
+
+func (l *readWriteLock) Lock() {
+	l.gate.Lock()
+	l.isClosed.Store(true)
+	for i := range l.stripes {
+		l.stripes[i].Lock()
+	}
+}
+
+func (l *readWriteLock) Unlock() {
+	for i := range l.stripes {
+		l.stripes[i].Unlock()
+	}
+	l.isClosed.Store(false)
+	l.gate.Unlock()
+}
 
 // A floor is what pooled sessions have to see in one partition.
 type floor struct {

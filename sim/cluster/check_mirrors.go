@@ -103,9 +103,12 @@ func (m *mirror) findDifference(since time.Duration) error {
 	if m.stage != mirrorOpen {
 		return fmt.Errorf("%s has neither opened nor ended", m.name)
 	}
-	m.take()
+	hasTaken := m.take()
 	if m.isGone() {
 		return nil
+	}
+	if !hasTaken {
+		return fmt.Errorf("%s is still applying an update", m.name)
 	}
 	if age, _ := m.Age(); m.client.run.world.Now()-age < since {
 		return fmt.Errorf("%s reports an age of %v", m.name, age)

@@ -164,9 +164,13 @@ func (r *run) drawRecent(chance *sim.Stream) *operation {
 	return nil
 }
 
-// noteOperation lets the readers use the keys of a thread's operation, unless the model cannot read them as strings.
+// noteOperation lets the readers use the keys of a thread's operation, unless the model cannot read them as strings. It also lacks
+// the versions of streams, which a consumer group's work leaves as they are.
 func (m *mirrors) noteOperation(e *operation) {
-	if len(m.clients) > 0 && len(e.keys) > 0 && !bytes.Contains(e.name, []byte("{extended")) {
+	if len(m.clients) == 0 || len(e.keys) == 0 {
+		return
+	}
+	if !bytes.Contains(e.name, []byte("{extended")) && !bytes.Contains(e.name, []byte("{stream")) {
 		m.recent = append(m.recent[max(len(m.recent)-recentOperations+1, 0):], e)
 	}
 }
@@ -194,7 +198,7 @@ func (c *mirrorClient) open(config router.MirrorConfig, pause time.Duration) *mi
 			m.isWoken = true
 			m.noteLogin()
 		})
-		m.repeat(pause, m.take)
+		m.repeat(pause, func() { m.take() })
 		m.repeat(mirrorPoll, m.checkPermission)
 	}
 	m.Mirror, m.config = router.NewMirror(config), config
@@ -233,18 +237,21 @@ func (m *mirror) noteLogin() {
 	m.wasRefused = m.client.user != nil && len(m.client.user.refusedBy) > 0
 }
 
-// take passes the watcher's changes to the checks.
-func (m *mirror) take() {
+// take passes the watcher's changes to the checks. It reports false if the mirror is in a long update, or has ended.
+func (m *mirror) take() (ok bool) {
 	r := m.client.run
-	taken, err := m.watcher.Take()
+	taken, ok, err := m.watcher.Take()
 	if err != nil {
 		m.end(err)
-		return
+		return false
 	}
 	if len(taken) > 0 && !m.isWoken {
 		r.fail(check.MirrorChangesTrue, m.name+" has changes, but has not woken its watcher")
 	}
 	m.isWoken = false
+	if !ok {
+		return false
+	}
 	changes := make([]check.MirrorChange, len(taken))
 	for i, change := range taken {
 		changes[i] = check.MirrorChange(change)
@@ -254,6 +261,7 @@ func (m *mirror) take() {
 	if age, _ := m.Age(); r.monitor.contract.Sequential != nil && !m.view.Check(changes, age) {
 		m.close() // the same violation would follow every batch
 	}
+	return true
 }
 
 // A mirrorReader makes one read at a time, much more often than a thread.

@@ -1,8 +1,8 @@
 // Package mirror keeps a client's copy of the keys with a prefix. Each partition's keys are a state of that partition's store,
 // so a session may read them under the same conditions as at a replica. docs/internals/mirrors.md explains the design.
 //
-// [Copy.Update] takes the pages that the leaders send, [Copy.Read] answers sessions, and a [Watcher] collects the changes. The
-// package sends no message and takes no lock: kv/router does both.
+// [Copy.BeginUpdate] takes the pages that the leaders send, [Copy.Read] answers sessions, and a [Watcher] collects the changes.
+// The package sends no message and takes no lock: kv/router does both.
 package mirror
 
 import (
@@ -21,6 +21,7 @@ type Copy struct {
 	keys   map[string]*state
 	isOpen bool   // it has been loaded, so sessions and watchers may use it
 	newest uint64 // the highest state.since so far
+	job    *job   // nil unless it is busy
 
 	layout        ring.Layout   // the newest of any page
 	followed      []int         // the partitions that may hold the prefix under that layout
@@ -95,10 +96,20 @@ func (c *Copy) hasAllKeys() bool {
 func (c *Copy) isCurrent(p *part) bool { return p.closed != 0 && p.layout == c.layout.Number }
 
 // Newest returns the highest position that a session can reach by reading the copy.
-func (c *Copy) Newest() uint64 { return c.newest }
+func (c *Copy) Newest() uint64 {
+	if c.IsBusy() {
+		return c.job.newest
+	}
+	return c.newest
+}
 
-// Closed returns the stamp up to which the copy has every write of a partition.
-func (c *Copy) Closed(partition int) uint64 { return c.parts[partition].closed }
+// Closed returns the stamp up to which the copy has every write of a partition, or zero if it does not follow that partition.
+func (c *Copy) Closed(partition int) uint64 {
+	if partition >= len(c.parts) || c.parts[partition] == nil {
+		return 0
+	}
+	return c.parts[partition].closed
+}
 
 // Reaches reports whether some partition is closed up to a stamp.
 func (c *Copy) Reaches(stamp uint64) bool {
@@ -156,6 +167,7 @@ func (c *Copy) adoptLayout(l ring.Layout) {
 			continue
 		}
 		for _, key := range c.keysOf(left, func(*state) bool { return true }) {
+			c.pace(changeSteps)
 			c.markInTransit(left, key)
 		}
 	}
@@ -164,6 +176,7 @@ func (c *Copy) adoptLayout(l ring.Layout) {
 // keysOf returns the chosen keys of a part, in no particular order.
 func (c *Copy) keysOf(p *part, chosen func(*state) bool) (keys []string) {
 	for key, s := range c.keys { // any order: the callers treat each key by itself
+		c.pace(1)
 		if int(s.partition) == p.number && chosen(s) {
 			keys = append(keys, key)
 		}

@@ -20,6 +20,9 @@ type script struct {
 	layout  ring.Layout // of the next pages
 	now     time.Duration
 	watcher *Watcher
+	wakes   int
+
+	betweenSlices func()
 }
 
 // load returns a copy in which the given keys have the value "old" and the version 1. All partitions are closed up to 10.
@@ -34,7 +37,7 @@ func load(t *testing.T, l ring.Layout, keys ...string) *script {
 		}
 		s.send(p, 10, follow.Page{Reset: true, Complete: true, Items: items})
 	}
-	s.watcher = s.Watch(func() {})
+	s.watcher = s.Watch(func() { s.wakes++ })
 	s.Take(s.watcher)
 	return s
 }
@@ -49,7 +52,10 @@ func removed(key string, version uint64) follow.Item {
 
 func (s *script) send(partition int, stamp uint64, page follow.Page) {
 	page.Layout, page.Time = s.layout, 1000+s.now.Milliseconds()
-	s.Update(partition, &Answer{Page: page, Stamp: stamp, Closed: stamp, AskedAt: s.now}, s.now, true)
+	s.BeginUpdate(partition, &Answer{Page: page, Stamp: stamp, Closed: stamp, AskedAt: s.now}, s.now, true)
+	for isDone, _ := s.ContinueUpdate(0); !isDone; isDone, _ = s.ContinueUpdate(0) {
+		s.betweenSlices()
+	}
 }
 
 func (s *script) complete(partition int, stamp uint64, items ...follow.Item) {
@@ -72,7 +78,8 @@ func (s *script) read(position uint64, want string, keys ...string) {
 
 func (s *script) changes(want ...Change) {
 	s.t.Helper()
-	if got := s.Take(s.watcher).Changes(); !slices.Equal(got, want) {
+	batch, _ := s.Take(s.watcher)
+	if got := batch.Changes(); !slices.Equal(got, want) {
 		s.t.Errorf("got the changes %+v, want %+v", got, want)
 	}
 }
@@ -234,6 +241,41 @@ func TestSlowWatcherHasNoBacklog(t *testing.T) {
 		s.complete(0, 21+2*i, removed(key, 21+2*i))
 	}
 	s.changes(Change{Key: "a", Value: "key999"})
+}
+
+func TestLongUpdateRunsInHiddenSlices(t *testing.T) {
+	const count, perSlice = 20_000, sliceSteps / changeSteps
+	var keys []string
+	var replaced []follow.Item
+	for i := range count {
+		keys = append(keys, fmt.Sprint("key", i))
+		replaced = append(replaced, put(keys[i], "new", 20))
+	}
+	for name, c := range map[string]struct {
+		items []follow.Item
+		want  string
+	}{"flush": {nil, "absent at 20"}, "swap": {replaced, "new at 20"}} {
+		t.Run(name, func(t *testing.T) {
+			s, pauses := load(t, one, keys...), 0
+			lateWakes := 0
+			late := s.Watch(func() { lateWakes++ })
+			s.betweenSlices = func() {
+				pauses++
+				s.read(0, "uncovered at 10", keys[0])
+				_, hasTaken := s.Take(s.watcher)
+				_, hasTakenAll := s.Take(late)
+				if hasTaken || hasTakenAll || s.wakes+lateWakes > 0 {
+					t.Fatal("a watcher has seen a part of the update")
+				}
+			}
+			s.send(0, 20, follow.Page{Reset: true, Complete: true, Items: c.items})
+			s.read(0, c.want, keys[0])
+			batch, _ := s.Take(s.watcher)
+			if changes := len(batch.Changes()); pauses < count/perSlice || changes != count || s.wakes != 1 || lateWakes != 1 {
+				t.Errorf("got %d pauses and %d changes, and the watchers were woken %d and %d times", pauses, changes, s.wakes, lateWakes)
+			}
+		})
+	}
 }
 
 func TestHolders(t *testing.T) {

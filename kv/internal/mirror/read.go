@@ -33,7 +33,7 @@ const (
 	Answered Outcome = iota
 	// Behind means that the read needs newer pages, which are closed up to the returned stamp.
 	Behind
-	// Uncovered means that only a replica can answer, because a key is not a short string or may have expired.
+	// Uncovered means that only a replica can answer, because a key is not a short string or may have expired, or the copy is busy.
 	Uncovered
 )
 
@@ -41,6 +41,9 @@ const (
 // which it knows all keys, so that the session can keep reading the other partitions. If the copy does not answer, that position
 // keeps a replica from answering with an older value than a watcher has taken.
 func (c *Copy) Read(r *Reader, keys []string, values []Value) (stamp uint64, outcome Outcome) {
+	if c.IsBusy() {
+		return max(r.Position, c.Newest()), Uncovered
+	}
 	stamp = r.Position
 	for {
 		tried := stamp

@@ -16,16 +16,13 @@ type Answer struct {
 	AskedAt time.Duration
 }
 
-// Update takes the next page of one of the [Copy.Partitions], which may differ afterwards. It reports whether the partition's keys
-// have reached the state of the page. If sessions are reading, the keys also keep their earlier states for a while.
-//
-// A page under an outdated layout only waits for the next page, because another partition may have reported some of its keys since.
-func (c *Copy) Update(partition int, a *Answer, now time.Duration, isRead bool) bool {
-	p := c.parts[partition]
+// update is the body of a job. A page under an outdated layout only waits for the next page, because another partition may have
+// reported some of its keys since.
+func (c *Copy) update(partition int, a *Answer, now time.Duration, isRead bool) (isCurrent bool) {
+	p, inTransit := c.parts[partition], len(c.inTransit)
 	if a.Layout.Number > c.layout.Number {
 		c.adoptLayout(a.Layout)
 	}
-	defer c.endTransits(a.Time)
 	if !slices.Contains(c.followed, partition) {
 		return false
 	}
@@ -48,13 +45,17 @@ func (c *Copy) Update(partition int, a *Answer, now time.Duration, isRead bool) 
 	if p.closed == 0 {
 		c.loadLayout = c.layout.Number
 	}
-	if p.loading || !c.isCurrent(p) { // the copy has not seen the removals of the keys that it lacks
+	wasCurrent := c.isCurrent(p)
+	if p.loading || !wasCurrent { // the copy has not seen the removals of the keys that it lacks
 		c.noteAbsence(p, a.Stamp)
 	}
 	p.closed, p.layout, p.askedAt, p.time, p.loading = max(a.Closed, 1), a.Layout.Number, a.AskedAt, a.Time, false
+	c.trimEarlier(now)
+	if !wasCurrent || len(c.inTransit) > inTransit {
+		c.endTransits(a.Time)
+	}
 	c.isOpen = c.isOpen || c.hasAllKeys()
 	c.advanceCompleteUntil()
-	c.trimEarlier(now)
 	return true
 }
 
@@ -65,7 +66,7 @@ func (p *part) newState(it *follow.Item) *state {
 }
 
 // stage keeps items until their partition's pages are complete. A load only marks the keys that have not changed, so it needs
-// little memory after a failover. The first load stores new keys at once, because committing millions of them would hold up the router.
+// little memory after a failover. The first load stores new keys at once, because nobody can see them yet.
 func (c *Copy) stage(p *part, a *Answer) {
 	if p.staged == nil {
 		p.staged = map[string]*state{}
@@ -115,6 +116,7 @@ func (c *Copy) takeStaged(p *part) map[string]*state {
 	staged := p.staged
 	p.staged = nil
 	for key, s := range staged { // any order: a sum
+		c.pace(1)
 		c.stagedBytes -= s.bytes(key)
 	}
 	return staged
@@ -123,6 +125,7 @@ func (c *Copy) takeStaged(p *part) map[string]*state {
 // commitStaged applies the staged keys. After a load, it removes the keys that no page has confirmed.
 func (c *Copy) commitStaged(p *part, a *Answer) {
 	for key, s := range c.takeStaged(p) { // any order: each key is treated by itself
+		c.pace(changeSteps)
 		c.commit(p, key, s, a.Time)
 	}
 	if p.unconfirmed == 0 {
@@ -130,6 +133,7 @@ func (c *Copy) commitStaged(p *part, a *Answer) {
 	}
 	absent := p.newState(&follow.Item{Content: follow.Absent, Version: a.Stamp})
 	for _, key := range c.keysOf(p, func(s *state) bool { return s.load != p.load }) {
+		c.pace(changeSteps)
 		c.commit(p, key, absent, a.Time)
 	}
 }
@@ -199,6 +203,7 @@ func (c *Copy) markInTransit(p *part, key string) {
 // endTransits removes the keys in transit that their new partitions do not have. They were removed before or after their move.
 func (c *Copy) endTransits(time int64) {
 	c.inTransit = slices.DeleteFunc(c.inTransit, func(key string) bool {
+		c.pace(changeSteps)
 		if s := c.keys[key]; s == nil || s.partition != noPartition {
 			return true
 		}

@@ -25,6 +25,7 @@ type Change struct {
 type Watcher struct {
 	changed func()
 	pending map[string]pendingKey // nil until the owner has taken all keys
+	waits   bool                  // changed has not been called since the last Take
 }
 
 // A pendingKey is a key whose value the owner of a watcher lacks.
@@ -34,7 +35,7 @@ type pendingKey struct {
 	expired bool
 }
 
-// Watch returns a watcher, which calls changed whenever it gets something to take after it had nothing.
+// Watch returns a watcher, which calls changed when there is something to take, once after each [Copy.Take].
 func (c *Copy) Watch(changed func()) *Watcher {
 	w := &Watcher{changed: changed}
 	c.watchers = append(c.watchers, w)
@@ -53,6 +54,13 @@ func (c *Copy) WakeWatchers() {
 	}
 }
 
+func (w *Watcher) wakeIfDue() {
+	if w.waits && (w.pending == nil || len(w.pending) > 0) {
+		w.waits = false
+		w.changed()
+	}
+}
+
 // A Batch is what a watcher has taken. Turning it into changes needs no access to the copy, so no reader has to wait for that.
 type Batch struct {
 	all     []keyState
@@ -65,20 +73,23 @@ type keyState struct {
 }
 
 // Take returns all keys at its first call, and then what has changed since the last call. From then on, no session reads an older
-// value than the batch has.
-func (c *Copy) Take(w *Watcher) (b Batch) {
+// value than the batch has. It reports false while the copy is busy.
+func (c *Copy) Take(w *Watcher) (b Batch, ok bool) {
+	w.waits = true
 	switch {
+	case c.IsBusy():
+		return b, false
 	case w.pending == nil:
 		b.all = make([]keyState, 0, len(c.keys))
 		for key, s := range c.keys { // any order: Changes sorts them
 			b.all = append(b.all, keyState{key, s})
 		}
 	case len(w.pending) == 0:
-		return b
+		return b, true
 	}
 	b.changed, w.pending = w.pending, map[string]pendingKey{}
 	c.forgetEarlier()
-	return b
+	return b, true
 }
 
 // Changes returns the changes of the batch, in the order of their keys.
@@ -114,9 +125,6 @@ func (w *Watcher) note(key string, old, s *state, time int64) {
 	pending.current = s
 	pending.expired = s.content == follow.Absent && old.deadline != 0 && old.deadline < time
 	w.pending[key] = pending
-	if !isPending && len(w.pending) == 1 {
-		w.changed()
-	}
 }
 
 // isString accepts nil.
