@@ -71,7 +71,7 @@ func All() []plan.Scenario {
 	}
 	joins := func(s plan.Scenario) bool { return s.Join != plan.Range{} }
 	others := slices.DeleteFunc(slices.Clone(all), func(s plan.Scenario) bool {
-		return joins(s) || s.Elastic.Enabled() || len(s.Drills) > 0 || s.Workload.Mirrors > 0 // a merged scenario has no mirrors
+		return joins(s) || s.Elastic.Enabled() || len(s.Drills) > 0
 	})
 	for i := range all {
 		if joins(all[i]) {

@@ -182,7 +182,8 @@ func (d *drawing) leaveOut(clock *Clock, machines *Hardware) {
 		}
 	}
 	for name, share := range d.plan.Work.shares {
-		isKept := share == &d.plan.Work.Skewed || share == &d.plan.Work.Users || share == &d.plan.Work.Mirrors // other scenarios cover the faults without them
+		w := &d.plan.Work
+		isKept := share == &w.Skewed || share == &w.Users || (share == &w.Mirrors && w.Mirrors == 1) // other scenarios cover the faults without them
 		if leftOut(name) && !isKept {
 			*share = 0
 		}
@@ -524,6 +525,7 @@ func (s *Scenario) add(o Scenario) {
 	w.Streams, w.Users = max(w.Streams, o.Workload.Streams), max(w.Users, o.Workload.Users)
 	w.Spanning, w.Transfers = max(w.Spanning, o.Workload.Spanning), max(w.Transfers, o.Workload.Transfers)
 	w.Queues, w.Ordered = max(w.Queues, o.Workload.Queues), max(w.Ordered, o.Workload.Ordered)
+	w.Mirrors = max(w.Mirrors, o.Workload.Mirrors)
 	n.Loss, n.Duplicate, n.Late = max(n.Loss, o.Network.Loss), max(n.Duplicate, o.Network.Duplicate), max(n.Late, o.Network.Late)
 	n.Reorder, n.Tail = max(n.Reorder, o.Network.Reorder), max(n.Tail, o.Network.Tail)
 	n.Lanes = max(n.Lanes, o.Network.Lanes)
