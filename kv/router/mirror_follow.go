@@ -33,6 +33,8 @@ const (
 	quietInterval = time.Second
 	// readMemory is how long a mirror counts as being read after a read.
 	readMemory = 2 * time.Second
+	// largePageItems is the number of keys that a copy applies in about half a millisecond.
+	largePageItems = 512
 )
 
 // readInterval returns how often a mirror has to ask the leaders, so that a steady reader of a session never waits.
@@ -52,9 +54,10 @@ type mirrorState struct {
 	interval  time.Duration // the shortest readInterval of the sessions
 	readUntil time.Duration // until then, interval holds and the mirror counts as being read
 
-	layout      uint64    // the number of the layout that the pollers follow
-	answered    []*poller // the pollers with an answer; the copy may be busy with the first
-	updateTimer timer
+	layout     uint64    // the number of the layout that the pollers follow
+	answered   []*poller // the pollers with an answer; the copy may be busy with the first
+	isPaused   bool      // until pauseTimer expires
+	pauseTimer timer
 }
 
 // A poller reads the pages of one partition for a mirror.
@@ -243,33 +246,42 @@ func (f *poller) finish(c *Call, askedAt time.Duration) {
 	}
 	f.answer = &mirror.Answer{Page: page, Stamp: c.Stamp, Closed: uint64(f.session.Position()), AskedAt: askedAt}
 	m.answered = append(m.answered, f)
-	if len(m.answered) == 1 {
-		m.applyAnswers()
-	}
+	m.applyAnswers()
 }
 
-// applyAnswers passes the pollers' answers to the copy, in their order. A long update gets one slice in each turn of the actor, so that
-// it delays no call. A pause follows it, in which sessions and watchers can use the copy.
+// applyAnswers passes the pollers' answers to the copy, in their order. It stops after a slice or a large page, so that other calls
+// do not wait. After the last of several slices it pauses for longer, so that sessions and watchers can use the copy.
 func (m *Mirror) applyAnswers() {
 	a := m.actor
-	for len(m.answered) > 0 {
-		f, isLong := m.answered[0], m.keys.IsBusy()
-		if f.noticeID != 0 && !f.applySlice() {
-			a.timers.set(&m.updateTimer, m, a.now)
-			return
-		}
+	for len(m.answered) > 0 && !m.isPaused {
+		f := m.answered[0]
+		isLarge, wasBusy := len(f.answer.Items) > a.config.Scale.Count(largePageItems), m.keys.IsBusy()
+		isDone := f.noticeID == 0 || f.applySlice()
 		if m.err != nil {
 			return
 		}
-		m.answered = slices.Delete(m.answered, 0, 1)
-		if isLong && len(m.answered) > 0 {
-			a.timers.set(&m.updateTimer, m, a.now+busyInterval)
-			return
+		if isDone {
+			m.answered = slices.Delete(m.answered, 0, 1)
+		}
+		switch {
+		case isDone && wasBusy:
+			m.pause(busyInterval)
+		case !isDone, isLarge:
+			m.pause(0)
 		}
 	}
 }
 
-func (m *Mirror) expire(actors.Context) { m.applyAnswers() }
+// pause holds back the answers for at least a tick.
+func (m *Mirror) pause(d time.Duration) {
+	m.isPaused = true
+	m.actor.timers.set(&m.pauseTimer, m, m.actor.now+d)
+}
+
+func (m *Mirror) expire(actors.Context) {
+	m.isPaused = false
+	m.applyAnswers()
+}
 
 // applySlice applies a slice of the poller's answer. After the last slice, it continues with whatever has waited for the answer, and
 // reports true.
@@ -354,7 +366,7 @@ func (m *Mirror) end(err *Error) {
 	m.place.remove()
 	stopPollers(m.pollers)
 	m.pollers, m.answered = nil, nil
-	m.updateTimer.remove()
+	m.pauseTimer.remove()
 	if keys != nil {
 		keys.Release()
 	}

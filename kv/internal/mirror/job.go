@@ -12,7 +12,7 @@ import (
 
 const (
 	// sliceSteps is the work of a slice, which takes a few milliseconds. A step is a visit of one key.
-	sliceSteps = 1 << 16
+	sliceSteps = 1 << 15
 	// changeSteps is the work that changes one key.
 	changeSteps = 16
 )
