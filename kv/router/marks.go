@@ -28,6 +28,7 @@ const (
 	markWaiterMoved      = "client/waiter-moved"
 	markPremature        = "client/partition-below-level"
 
+	markMirrorBusy            = "client/mirror-busy"
 	markAwaitsCaller          = "client/reply-awaits-room"
 	markReadsDivided          = "client/reads-divided"
 	markWritersExpected       = "client/writers-expected"
@@ -58,6 +59,7 @@ func Marks() []actors.Mark {
 		{Name: markWritersExpected, Meaning: "a router made its next writes wait until the writers of a wave had returned"},
 		{Name: markWritesGathered, Meaning: "writes waited for more writes, to share a batch"},
 		{Name: markConfirmationsGathered, Meaning: "confirmations waited for the previous read at a follower, to share the next"},
+		{Name: markMirrorBusy, Meaning: "a mirror needed several turns for an update"},
 		{Name: markResent, Meaning: "a call was resent to a leader that was answering other calls"},
 		{Name: markElsewhere, Meaning: "pending calls were resent to another node that turned out to be the leader"},
 		{Name: markLeaderOutsideMap, Meaning: "a hint named a leader that has no replica according to the cluster map"},

@@ -265,6 +265,7 @@ func (m *Mirror) applyAnswers() {
 		}
 		switch {
 		case isDone && wasBusy:
+			a.note(markMirrorBusy)
 			m.pause(busyInterval)
 		case !isDone, isLarge:
 			m.pause(0)
