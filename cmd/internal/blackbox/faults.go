@@ -73,7 +73,7 @@ func conditionsAsFaults(p plan.Plan, address func(node int) string) (faults []dr
 // tooFarNodes returns [driver.Faults.TooFar]. Healing does not shorten the slow links of a plan. The nodes of a static cluster
 // never withdraw.
 func tooFarNodes(p plan.Plan, address func(node int) string) map[string][]string {
-	const withdrawalRoundTrip = 400 * time.Millisecond // see "Nodes out of service" in docs/reference/limits.md
+	const withdrawalRoundTrip = 400 * time.Millisecond // see "Nodes out of service" in docs/operate/partitions.md
 	tooFar := map[string][]string{}
 	for _, link := range p.SlowLinks {
 		if p.Elastic.Enabled() && 2*link.Wait >= withdrawalRoundTrip {

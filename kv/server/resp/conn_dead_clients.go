@@ -10,6 +10,9 @@ import (
 // ends the waits that have no use: the client's host is dead, or the connection has to end anyway.
 //
 // The host of a busy client still answers TCP's probes, and a dead host does not. TCP_USER_TIMEOUT would close both connections.
+//
+// Before Linux 6.15, probes back off, so a dead host whose client had already paused for long is noticed after up to six minutes.
+// Other systems, and connections for which the server is not waiting, rely on TCP's own timeouts and keep-alive probes.
 
 const (
 	// samplesPerHostCheck is how many samples of the timer pass between two checks of a host.
