@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/ring"
 )
 
-// disksLog is the log in which a node keeps its [disks].
+// disksLog is the log in which a node keeps its [disks]. Once it is corrupt, it is never written again.
 const disksLog = "births"
 
 // A diskID is the random number that a disk is given when it is first used. An empty disk that replaces a lost disk
@@ -126,7 +126,7 @@ func otherDisk(self, other actors.NodeID, remembered, own diskID) error {
 	return fmt.Errorf("node %v: node %v knows this node by a different disk (disk ID %016x, but this disk is %016x). A node that lost its "+
 		"disk has lost its votes and acknowledged writes, so it cannot rejoin under the same ID. Start it with its original "+
 		"data directory, or as a new node with an empty directory and --join instead of --node and --members. See "+
-		"docs/operate/troubleshooting.md",
+		"docs/operate/troubleshooting.md#lost-disk",
 		self, other, uint64(remembered), uint64(own))
 }
 
@@ -197,7 +197,7 @@ func (h *heartbeats) haltWithoutWitnesses(ctx actors.Context, newer ring.Map) {
 	if !h.enoughWitnesses(noted, bothNew) {
 		ctx.Halt(fmt.Errorf("node %v cannot join under this ID: %w. If it has run before, start it with its original data directory. "+
 			"Otherwise start it as a new node, with an empty directory and --join instead of --node and --members. See "+
-			"docs/operate/troubleshooting.md", self, ErrNoWitnesses))
+			"docs/operate/troubleshooting.md#lost-disk", self, ErrNoWitnesses))
 	}
 }
 

@@ -2,6 +2,9 @@
 // must persist. Appends that arrive in one turn, or while the disk is busy, are written as one record with one sync
 // (group commit). When the log has grown, the journal compacts it by copying the live data into a new log, called a
 // generation. docs/internals/storage-format.md specifies the format.
+//
+// A sync starts as soon as the previous one ends. Pausing 2 ms to collect larger batches would gain about a tenth of the
+// throughput on a saturated CPU, but would cost up to two thirds of it otherwise.
 package journal
 
 import (
