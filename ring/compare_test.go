@@ -133,7 +133,7 @@ func TestComparePlacements(t *testing.T) {
 	}
 	t.Logf("mean (and worst) ratio to the ideal:\n| %-29s | %12s | %11s | %11s | %11s |\n%s",
 		"scheme", "fullest node", "add one", "remove one", "replace one", &table)
-	if page, err := os.ReadFile("../cmd/internal/bench/README.md"); !strings.Contains(string(page), table.String()) {
-		t.Errorf("cmd/internal/bench/README.md does not have this table (%v)", err)
+	if page, err := os.ReadFile("../docs/reference/benchmarks.md"); !strings.Contains(string(page), table.String()) {
+		t.Errorf("docs/reference/benchmarks.md does not have this table (%v)", err)
 	}
 }

@@ -31,7 +31,11 @@ The extra loads are:
 ` + bench.DescribeBudgetLoads(extra) + `
 The command fails if a peak exceeds the budget, or if clients get errors where backpressure
 is guaranteed. It stops a load when a node is 512 MiB above its budget. It needs Linux, and
-free memory for three such nodes.`,
+free memory for three such nodes.
+
+Garbage fills whatever memory the runtime's limit allows, so a peak shows little about how much
+a load needs. To find the cause of a peak, add --profiles, and read a node's heap profile with
+'go tool pprof'.`,
 		Example: `  understudy bench budget --loads all
   understudy bench budget --budget 4GiB --json
   understudy bench budget --loads writes,follower-reads --duration 2s --profiles heap`,

@@ -27,7 +27,8 @@ so rates cannot rise with more nodes. The report therefore also shows capacity:
 the operations per CPU second of the busiest node, which needs Linux. Each size
 takes turns with the first size, to which its ratios refer. With --against-program,
 it takes turns with that binary at the same size instead. The default run takes
-about ten minutes.
+about ten minutes. The larger cluster idles during the turns of the first size,
+which can raise the ratios of rates.
 
 The last columns count the work of all nodes for each command: messages between
 nodes, the socket writes that carry them, journal syncs and memory allocations.

@@ -32,6 +32,15 @@ for each load. The rows of a table take turns:
   changes     the time from an acknowledged write until Changes reports it
   writers     the writers' rate and p99, with and without other clients' mirrors
 
+Each caller has its own session. It yields after 256 reads, because goroutines that never
+block delay the mirror's updates, by over a second with 64 callers. A read counts as coming
+from memory if it sends no request and takes at most 20 µs. A closed loop overstates that
+share, because a caller that waits makes no other reads, so a paced reader is measured too.
+
+The paced writer runs in a second process, so that the callers cannot starve it. In the load
+writers, each mirror has its own client, and nobody reads it. Those clients share one
+process, which competes with the nodes for the cores.
+
 The command fails if a read returns a wrong or older value, if a mirror misses a write, or
 if a paced writer reaches less than 95% of its rate. In the source tree, 'make bench-mirrors'
 also compares the reads with etcd and with the client-side cache of rueidis.`,
