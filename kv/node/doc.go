@@ -15,4 +15,23 @@
 //
 // From step 3 on it adopts each newer map, from its replica of the directory group or from a node whose heartbeat names
 // a higher epoch (clustermap.go).
+//
+// # The actors of a node
+//
+//	node         starts the other actors, and answers requests for the map and for status
+//	pulse        exchanges heartbeats with the other nodes
+//	journal      writes the votes and entries of all replicas
+//	snapshots    writes, sends and fetches snapshots
+//	peer/N       drives the replica of Raft group N, which holds partition N-1
+//	peer/16385   drives the replica of the directory group, whose number follows the highest possible partition
+//	controller   moves replicas and leaders; runs only on the directory group's leader
+//	coordinator  runs work across partitions while its node leads partition 0, and some scripts that count subscribers
+//	maps         stores the newest cluster map
+//	feed         keeps recent messages and changed keys, and sends them to their followers
+//	pubsub       follows the feeds for the node's subscribers and tracking connections
+//	detour       relays requests around failed links
+//	gate         polls the time and holds writes for Go clients that have logged in as users
+//
+// Package server adds two more: discovery exchanges addresses with nodes that have lost contact, and router/... routes the
+// commands of Redis clients.
 package node

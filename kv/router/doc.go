@@ -96,4 +96,49 @@
 //     effect, neither have its members.
 //
 // An [AdminCall] has no stages and no serial. It goes to the directory group, and AdminCall.fail chooses its code.
+//
+// # Slow links
+//
+// These mechanisms of the router, the transport and the replicas keep a cluster working on the slow links of
+// docs/reference/limits.md. None of them adds a message or a field, so they also work with nodes of earlier releases.
+//
+// Two nodes are joined by two ordered connections, the small lane and the bulk lane. A message above 64 KiB takes the bulk lane.
+// So does a message above 1 KiB while more than 64 KiB wait on the small lane. Heartbeats therefore never wait long. Raft's
+// entries must stay in order, so all entries for one follower use one lane: see raft/lane.go. When a bulk connection breaks, the
+// transport drops the messages that wait for it, because they follow messages that were lost. When it has stalled for two
+// seconds, the whole link counts as cut: see actors/tcp/stall.go.
+//
+// A timer cannot tell whether a long message is lost or still on its way. The sender's transport can, because it asks the kernel
+// how many bytes the other side has acknowledged. An actor follows a message with an [actors.Transit]. No sender repeats a
+// message that is moving or stalled, because TCP will either deliver it or break the connection. While a message moves, its
+// sender does this:
+//
+//	Request of a router             restarts the call's timeout
+//	Entries for a voter             sends notices to the clients whose commands wait in the log
+//	Reply, or log page of a backup  sends notices to the client, and keeps the download
+//	Piece of a snapshot             answers a repeated request with "wait"
+//	Batch of a feed                 answers a repeated request with an empty batch
+//
+// The kernel's count is available only on Linux, and ends at the first TCP proxy. Without it, buffered data counts as arrived,
+// and senders repeat their messages after timeouts that double each time.
+//
+// A short write commits only after everything before it in the log, so each sender limits its data in flight. A small memory
+// budget lowers these limits:
+//
+//	Router, for a partition      256 KiB to 32 MiB  aims at a latency of 0.5 s plus twice its fastest write, at most 1.5 s
+//	Router, for the coordinator  256 KiB to 32 MiB  aims at a latency of 0.5 s plus four times its fastest write, at most 2.5 s
+//	Leader, for a follower       2 to 16 MiB        grows while entries are acknowledged within half an election timeout
+//	Snapshot fetch               2 MiB              is fixed
+//
+// The router holds back writes above 32 KiB while its window is full, and shorter writes overtake them: see flow.go.
+//
+// # Distant leaders
+//
+// A router searches for the leader when its calls have had no answer for 200 ms. A distant leader would cause a search after
+// every call. So the router waits twice as long as the leader took to answer the last write or the slowest recent search, but at
+// least 200 ms and at most one second. distance.go keeps these latencies.
+//
+// A leader is far if its fastest write took at least 20 ms. A pipeline has one batch in flight at a time, because that keeps its
+// order. With a far leader, its batches therefore grow with the window from 1 MiB to at most 12 MiB, and an upload sends more
+// than two pieces at a time. The coordinator then takes 8 MiB of calls into a round instead of 2 MiB.
 package router

@@ -261,7 +261,7 @@ func (*classifyingTape) WithCeiling(c []byte, _ int, final bool) []byte {
 	return c
 }
 
-// These are the rows of the table in kv/internal/space/README.md.
+// These are the rows of the table in kv/internal/space/doc.go.
 func TestDiskStatesPermitWrites(t *testing.T) {
 	const asks, refused = "asks", "refused"
 	blocked := peer.FullDisk{Node: 2, Exhausted: true, Blocked: true}

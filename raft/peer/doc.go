@@ -117,4 +117,55 @@
 //     in the step that accepts it; Peer.trackAccepted asserts this.
 //
 // None of these stages is replicated or stored. After a crash, clients repeat their requests.
+//
+// # Large commands
+//
+// docs/internals/request-path.md introduces slices, pieces and allowances. The router marks a command as large unless it is short
+// and its arguments bound its work. A large command has higher limits and travels alone. A command that exceeds the lower limits
+// inside a batch is retried alone.
+//
+// Slices (job.go) are counted in steps, and no result depends on where the pauses fall. Every 100 ms, the leader sends notices to
+// the clients that wait for a job. On Linux, a job that has run for 20 ms also yields its core after each slice. On a busy
+// machine, each thread that serves another request would otherwise wait for a kernel time slice.
+//
+// A write above 4 MiB, or a read above 18 MiB, is uploaded in pieces. The pieces belong to a write session of their own, so they
+// are part of snapshots and survive a leader change. The pieces of a command across partitions are only in the coordinator's
+// memory, which drops them after 30 idle seconds.
+//
+// A reply above 2 MiB becomes a download (download.go), which the leader discards after 3 seconds without a fetch. Further large
+// reads wait while a replica holds 256 MiB of downloads, or a quarter of the node's working memory.
+//
+// # Working memory
+//
+// A replica holds a large command or reply twice, so one command may use half of the node's working memory. This is its full
+// allowance. A command first runs with 1/32 of that. work.go has the claims for the full allowance, and permit.go explains why
+// the allowance need not depend on the partition count. A waiting write keeps its serial number open, and a session may run only
+// 1,024 serial numbers ahead. When waiting writes have filled that window, the router starts another session for the partition's
+// other writes.
+//
+// Any element that one command can store, one command or script can return or move, because replies, scripts and lists share the
+// element's memory. The allowance has a margin of 0.4% for keys and framing. It also grows to fit one element, which may come
+// from a node with a larger budget. The importer's uploads count only half, so a backup with elements of 64 MiB can be imported
+// under any budget.
+//
+// At a budget of 512 MiB, the working memory is 84 MiB, which permits these sizes:
+//
+//	A command                                     42 MiB
+//	A reply of short elements, or of a string     42 MiB
+//	A reply of one element of a collection        64 MiB
+//	GET or GETRANGE, which are read in parts      the built-in limit
+//	A gap that SETBIT or SETRANGE fills           64 MiB
+//	A script's variables                          64 MiB, or 84 MiB with its longest element
+//	An element that moves across partitions       42 MiB
+//
+// Larger work fails without effect. Its error names the budget that it needs, or a lower bound if the store has stopped before it
+// knew the whole size. "understudy bench budget --loads large-jobs" measures such work on full nodes.
+//
+// Three kinds of work can briefly exceed the working memory, and then use what the other shares leave free:
+//
+//   - Every replica remembers a write's reply until its client has fetched it. Unless the reply consists of long elements that it
+//     shares, it takes up to 42 MiB for each node that leads a partition.
+//   - A script that has filled its own 64 MiB can still receive a reply of 42 MiB before it fails.
+//   - While an element moves across partitions, the coordinator's node holds four copies of it, or up to 168 MiB: the
+//     coordinator's result and argument, and its replicas' step and decision. Only one such move runs at a time.
 package peer

@@ -10,7 +10,7 @@ import (
 )
 
 // A peer keeps its log and its snapshot within the limits that its owner sets. The limits only decide when something
-// happens, never what the replica computes: see kv/internal/budget/README.md.
+// happens, never what the replica computes: see kv/internal/budget/doc.go.
 
 // LogLimits sets the memory that a peer may use for its log and its snapshots, in bytes. The zero value sets no limit.
 type LogLimits struct {

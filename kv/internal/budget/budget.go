@@ -1,8 +1,3 @@
-// Package budget divides the memory that a node may use into fixed shares. Every large buffer of a node belongs to one
-// share, and takes its limit from this package. The shares belong to the node, not to each partition or connection.
-//
-// [Clients], [Work], [Logs] and [Peers] divide four of the shares further. parts_test.go adds up each of them, and explains
-// every part that may exceed its share.
 package budget
 
 import (

@@ -1,7 +1,7 @@
 package budget
 
 // Logs are the parts of [Shares.Logs], in bytes for all replicas together. The comments give their MiB at the smallest budget.
-// kv/internal/budget/README.md explains how a node keeps to them.
+// The package comment explains how a node keeps to them.
 type Logs struct {
 	Cached      int // 6: the data of long entries that were applied
 	Replaceable int // 10: the rest of the applied entries that no snapshot covers

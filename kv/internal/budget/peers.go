@@ -3,7 +3,7 @@ package budget
 import "math"
 
 // Peers are the parts of [Shares.Peers], in bytes. The comments give their MiB at the smallest budget.
-// kv/internal/budget/README.md explains how a node keeps to them.
+// The package comment explains how a node keeps to them.
 type Peers struct {
 	// These three are the windows of the senders. What they admit is held in the transport's queues.
 	Entries int // 4: the entries in flight to one follower

@@ -1,4 +1,3 @@
-// Package flushlog writes the lines of a node's log that record who has sent FLUSHALL or FLUSHDB.
 package flushlog
 
 import (
@@ -8,7 +7,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// The messages of the lines. README.md lists them.
+// The messages of the lines.
 const (
 	applied = "a client flushed keys"
 	unknown = "a client may have flushed keys: the outcome is unknown"

@@ -1,23 +1,3 @@
-// Package space decides how a node uses its disk. A [Planner] takes measurements, requests and the time. It returns the
-// state of the disk, the limits of the replicas, the answers to their requests, and the snapshots to take. It sends
-// nothing itself.
-//
-// Deleting a key frees no space by itself. The deletion is appended to the journal, and space returns only after the
-// partition has written a snapshot and the journal has been compacted. The planner therefore keeps this invariant:
-//
-//	After every grant, the volume has space for the largest snapshot, for moving all data that exists only in the
-//	journal into snapshots, and for the votes and deletions of a restarted node.
-//
-// Every write takes one of these ways through the planner:
-//
-//   - A command or an entry fits into its replica's share, or the replica requests a grant (admission.go).
-//   - What a command adds beyond its own length is capped by the replica's headroom, or is requested as well.
-//   - A snapshot that frees space is scheduled when it fits (reclaim.go).
-//   - A snapshot that is being fetched leaves [Plan.KeepFree] untouched.
-//
-// The invariant can still break, for example when another program takes the free space, or a follower must store what its
-// group cannot do without; kv/internal/space/README.md lists the cases. The node is then full, grants only short commands
-// that add no data, and keeps its last space for deletions.
 package space
 
 import (

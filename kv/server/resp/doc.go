@@ -58,7 +58,7 @@
 // commands, whichever are shorter (see backlog). Apart from a few own bytes for each connection, all memory comes from one pool,
 // for which connections wait. A connection takes memory as the bytes of a command arrive (see memory_incoming.go), and before it sends
 // a read (see memory_replies.go). Slow clients are closed when others need their memory (see memory_slow_clients.go). While very many connections
-// are open, the writer has a goroutine only when it has work.
+// are open, the writer has a goroutine only when it has work. The kernel's queues of the sockets are bounded too (see conn_sockets.go).
 //
 // Commands count for more while their replies are long or their work is expensive (see costs). A blocking command
 // delays only the later commands of its own connection (see command_blocking.go).

@@ -3,6 +3,17 @@
 //
 // Its priorities are, in this order: every partition has all its copies; the copies are in distinct zones; no node fills while
 // another has room; replicas are where the ring puts them; and leaders share the calls. docs/internals/placement.md explains them.
+//
+// Some related decisions are made elsewhere:
+//
+//   - The rules in kv/directory are replicated, so they read only the map, and change only with a feature level.
+//   - The detectors of slow disks, full disks, flapping and poor links produce the facts that the survey reads. The last two must
+//     work without the directory group.
+//   - A node that stops or withdraws cannot wait for statuses. It chooses its successors from the map and from its heartbeats.
+//   - Readiness follows one node's replicas over time, which no single survey shows. It asks the controller which replicas have
+//     no room.
+//   - The coordinator asks the ledger whether moving keys fit, but chooses the size of its rounds itself.
+//   - A node refuses writes by its own memory and disk space. Its status reports the result to the ledger.
 package planner
 
 import (
