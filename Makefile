@@ -221,7 +221,7 @@ libraries: build ## client libraries through the kill of a leader and a rolling 
 # How many runs of Sentinel clients share the machine. They mostly wait.
 PARALLEL ?= 10
 
-apps: build ## real applications, or only APP, against three processes whose leader is killed; see kv/internal/compat/README.md
+apps: build ## real applications, or only APP, against three processes whose leader is killed; see kv/internal/compat/apps/doc.go
 	kv/internal/compat/apps/install.sh
 	cd kv/internal/compat/apps && $(GO) vet ./... && $(STATICCHECK) ./... && \
 		$(GO) build -o $(CURDIR)/bin/apps/driver ./drivers && \

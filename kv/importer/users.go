@@ -145,7 +145,8 @@ func mayBePassword(rules []string, i int) bool {
 	return !slices.ContainsFunc(rules, func(rule string) bool { return startsWith(rule, ">#") || strings.EqualFold(rule, "nopass") })
 }
 
-// redisCommandList has every command and subcommand of Redis 6.2 to 8.10 and Valkey 9.1.
+// redisCommandList has every command and subcommand of Redis 6.2 to 8.10 and Valkey 9.1. To support another release, add the
+// output of its COMMAND LIST.
 //
 //go:embed commands.txt
 var redisCommandList string

@@ -65,7 +65,21 @@ var otherInfo = []string{
 	"zrank", "zrevrank",       // have an option
 }
 
-// TestDifferential sends the same commands to a node and to Redis. See kv/internal/compat/README.md.
+// TestDifferential sends the same commands to a node and to Redis 7.0, and is skipped without redis-server. Both must return the
+// same replies, publish the same keyspace notifications, and hold the same data at the end. The test also fails if a command never
+// succeeds, lacks an option of Redis, or has a different COMMAND INFO. This is a long run:
+//
+//	go test ./kv/server/resp -run Differential -timeout 0 -seed 1000 -sequences 20000
+//
+// Each seed draws about 200 commands on two connections from the usage strings of the command table, including malformed arguments,
+// wrong types and transactions. A failing sequence is minimized and printed.
+//
+// Where Redis leaves a result unspecified, the comparison is looser. It ignores the order of unordered results and the page boundaries
+// of scans. Random elements need only be valid, and TTLs may differ by the time between the two replies. Of OBJECT and MEMORY USAGE,
+// only errors, nulls and the reply type count. Notifications are compared without "expired", and key by key with 16 partitions.
+//
+// The test sends no lexicographic ranges over differing scores, and no SORT BY nosort on a set. Transactions omit scans, KEYS, DBSIZE,
+// SORT, random elements and lexicographic ranges. A sequence has either WATCH or SWAPDB, because the combination differs from Redis.
 func TestDifferential(t *testing.T) {
 	pairs := startPairs(t)
 	ours, redis := dialEndpoint(t, pairs[0].ours), dialEndpoint(t, pairs[0].redis)

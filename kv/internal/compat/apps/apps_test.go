@@ -1,7 +1,3 @@
-// Package apps_test runs unmodified Redis applications against three server processes, first undisturbed and then
-// while the leader of partition 0, which is also the coordinator, is killed. It does both with fixed partition counts,
-// and while the count changes. It also takes the master away from Sentinel clients, and compares their pauses with
-// those on Redis. It is a separate module so that the product does not depend on the applications. Run it with make apps.
 package apps_test
 
 import (

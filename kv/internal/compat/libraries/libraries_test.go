@@ -1,5 +1,3 @@
-// Package libraries_test runs Redis client libraries against three server processes while the leader is killed. It is a
-// separate module so that the product does not depend on the libraries. Run it with make libraries.
 package libraries_test
 
 import (

@@ -4,7 +4,28 @@
 #   run.sh PROGRAM SUITE PORT LOGS [UNIT...]
 #
 # It uses the ports PORT to PORT+502, and keeps the clusters' data below TMPDIR. Each unit runs once for each partition
-# count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). See kv/internal/compat/README.md.
+# count in PARTITIONS ("1 16"), and has LIMIT seconds (1200). It needs tclsh and the source of Redis:
+#
+#   make suite SUITE=../redis-7.0.15 UNITS="type/hash expire" PARTITIONS=1 PORT=7400
+#
+# By default, it runs the 15 units on data types, keys, expiry, transactions and the protocol, without the tests of internal
+# encodings, DEBUG, replication and persistence. Redis passes 987 of these tests. Understudy passes 980, and skip.txt skips
+# seven: four need BUSY and SCRIPT KILL, two need SAVE or SHUTDOWN, and one needs jemalloc.
+#
+# These further units can be named. They skip MIGRATE, killing scripts and changes of maxmemory, which are not supported.
+#
+#   Unit                 Passed          Remaining tests
+#   scripting            168 of 172      Two need string.dump, and two set min-replicas-to-write or maxmemory.
+#   functions            83 of 83
+#   pubsub               29 of 29
+#   type/stream          61 of 63        Two change the size of a stream's blocks.
+#   type/stream-cgroups  Up to 48 of 48  Three may fail, because they remove a stream without waiting for its reader to block.
+#   geo                  59 of 59
+#   hyperloglog          19 of 20        One expects PFCOUNT to store its estimate.
+#   dump                 8 of 8
+#
+# Some units send over 100,000 commands one at a time, so TMPDIR=/dev/shm helps. One test in type/list expects commands on two
+# connections to run in the order sent, and can hang on a busy machine.
 set -euo pipefail
 
 if [[ $# -lt 4 || ! -f $2/tests/test_helper.tcl ]] || ! command -v tclsh >/dev/null; then

@@ -25,7 +25,8 @@ var (
 )
 
 // TestServer exchanges files and payloads with a real server, in both directions. The server's own replies to ordinary
-// commands are the reference for the data.
+// commands are the reference for the data. Other releases are covered by the files that testdata/record.sh has recorded. The hash
+// templates of Redis 8.10 are tested only with handmade data, which follows the source code of Redis.
 func TestServer(t *testing.T) {
 	s := startServer(t)
 	s.fill()

@@ -1,5 +1,13 @@
 // Package redisshake_test runs the commands and the configuration of docs/operate/back-to-redis.md against three server
-// processes and a Redis. Run it with make redisshake.
+// processes and a Redis. A client writes all types during the copy, with 1 and 16 partitions, and half of the runs kill a leader.
+// It needs RedisShake 4.2.0, Redis 8, and Redis 7.0 as redis-server:
+//
+//	make redisshake SHAKE=/path/to/redis-shake REDIS8=/path/to/redis-server
+//
+// On two busy AMD EPYC cores, with 256-byte values and 750 commands per second, the writers stopped for 1.0 to 3.8 s with 20,000
+// keys (nine runs), and for 3.1 s with a million keys (one run, -keys 1000000). The stop is measured from the last write to the
+// reply of BGSAVE. It depends on the number of streams and of changed keys, and hardly on the amount of data. Copying the million
+// keys took 151 s, and comparing them took 72 s.
 package redisshake_test
 
 import (
