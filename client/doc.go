@@ -1,11 +1,16 @@
-// Package client is the Go client of Understudy. It has typed methods for strings, counters, hashes, lists, sets and
-// sorted sets, as well as batches, transactions and locks with fencing tokens.
+// Package client is the Go client of Understudy. Connect with [New], and then write and read keys:
 //
 //	c, err := client.New(ctx, client.Config{Addresses: []string{"127.0.0.1:7100"}})
 //	if err != nil {
 //		return err
 //	}
 //	defer c.Close()
+//
+//	err = c.Put(ctx, "greeting", []byte("hello"))
+//	value, found, err := c.Get(ctx, "greeting")
+//
+// Start with [Client.Put], [Client.Get] and [Client.Delete]. [Client.Set] takes options such as a TTL, [Client.CompareAndSet] writes
+// only if a key has an expected value, and [Client.Scan] iterates over keys. Collections and transactions work as in Redis:
 //
 //	_, err = c.Set(ctx, "session:42", "ada", client.TTL(time.Hour))
 //	user, found, err := c.GetString(ctx, "session:42")
@@ -24,8 +29,9 @@
 //
 // # Commands
 //
-// Most methods of [Client] are named after the Redis command that they run. [Client.Command] runs any other data
-// command and decodes its reply. A missing key is not an error: methods report it with a found result.
+// [Client] has typed methods for strings, counters, hashes, lists, sets, sorted sets and streams. Most are named after the Redis
+// command that they run. [Client.Command] runs any other data command and decodes its reply. A missing key is not an error: methods
+// report it with a found result.
 //
 // Use [Client.NewBatch] to send many commands at once, [Client.Transaction] to run them atomically, [Client.Watch] to
 // read before you write, and [Client.Lock] for mutual exclusion.

@@ -9,7 +9,10 @@ import (
 
 func TestTheManualQuotesTheExamples(t *testing.T) {
 	normalize := func(code string) string { return strings.Join(strings.Fields(code), " ") }
-	examples := normalize(string(must(os.ReadFile("example_test.go"))) + string(must(os.ReadFile("example_mirror_test.go"))))
+	var examples string
+	for _, file := range []string{"example_test.go", "example_mirror_test.go", "../kv/server/example_test.go"} {
+		examples += normalize(string(must(os.ReadFile(file))))
+	}
 	goCode := regexp.MustCompile("(?s)```go\n(.*?)```")
 	blocks := goCode.FindAllSubmatch(must(os.ReadFile("../docs/use/go.md")), -1)
 	if len(blocks) == 0 {

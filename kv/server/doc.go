@@ -20,4 +20,7 @@
 // A node never exits the process, handles signals, or changes global settings such as those of the garbage
 // collector. Any number of nodes can run in one process. A failure stops only the affected node, and
 // [Server.Wait] returns it. After [Server.Shutdown], or a failed start, no goroutine or file of the node remains.
+//
+// A disk error, a panic in the journal or in Raft, and removal from the cluster stop the node. A panic in a store stops only
+// the affected replica.
 package server

@@ -6,7 +6,9 @@ import (
 	"log"
 	"log/slog"
 	"os"
+	"os/signal"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/understudy-kv/understudy/client"
@@ -78,4 +80,27 @@ func ExampleStart() {
 	defer second.Shutdown(ctx)
 	fmt.Println("nodes", first.ID(), "and", second.ID())
 	// Output: nodes 1 and 2
+}
+
+// A service runs one node of an existing cluster until the service receives SIGTERM.
+func ExampleStart_service() {
+	runNode := func(ctx context.Context) error {
+		s, err := server.Start(ctx, server.Config{
+			DataDir:  "/var/lib/myservice/understudy",
+			Addr:     "10.0.0.2:7100",
+			Join:     []string{"10.0.0.1:7100", "10.0.0.3:7100"},
+			Security: server.Security{SecretFile: "/etc/myservice/secret"},
+		})
+		if err != nil {
+			return err
+		}
+		context.AfterFunc(ctx, func() { s.Shutdown(context.Background()) })
+		return s.Wait()
+	}
+
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	defer stop()
+	if err := runNode(ctx); err != nil {
+		log.Print(err)
+	}
 }

@@ -10,6 +10,9 @@ import (
 
 // Permissions name Redis commands, but several commands become the same typed operation, as SET and MSET do. A user's client
 // therefore names the command in the operation. That name is only a claim, and counts only if the command could do the same.
+//
+// Each key of MGET, MSET, DEL, UNLINK, EXISTS, TOUCH and WATCH is checked by itself. Unlike at the ports for Redis clients, the keys
+// of one such command may therefore match different selectors.
 
 // As returns o with the name, in lowercase, of the Redis command whose permission a user needs for it. Only users send the name.
 func (o Op) As(command string) Op {
