@@ -12,6 +12,8 @@ import (
 // The keys that a script reads are known only after it has run, and may have changed by then. So a connection takes a
 // mark before it sends a script, and the actor remembers after which mark each key has changed last. A key that is
 // tracked late is invalidated at once, unless it is known to be unchanged since the mark.
+//
+// For ten seconds after a tracked script, the actor therefore follows the changes of all partitions.
 
 // A Mark is a moment in the changes that a hub has seen: see [Conn.Mark].
 type Mark uint64

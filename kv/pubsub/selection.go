@@ -17,7 +17,8 @@ import (
 // Each growth makes the batches in flight useless, so the selection shrinks only occasionally, in case the subscription
 // returns. A Go client extends the selection to all messages: see topics.go.
 
-// allChannels replaces patterns that do not fit into a selection.
+// allChannels replaces patterns that do not fit into a selection. A node with more than 32 different subscriptions to notifications
+// therefore receives all events.
 var allChannels = []byte("*")
 
 // literally escapes a channel's name, so that as a pattern it matches only that name.

@@ -19,6 +19,9 @@ import (
 //  2. A round that publishes marks its place among the messages of every partition that it uses, and keeps other
 //     commands from publishing there until it is released. Its messages are delivered when all those places are reached.
 //
+// A subscriber of shard channels follows only some partitions, so a round also names the positions of earlier rounds' messages. Under
+// both rules, a message waits only for the last 64 partitions that have published.
+//
 // Both rules only point back in time, so no message can wait for itself.
 
 // A MessagePosition stands for the first entry of a partition that has messages and at least that stamp.

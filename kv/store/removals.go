@@ -9,6 +9,9 @@ import (
 )
 
 // This file connects a store to its [removals.Set], with which WATCH notices a key that was created and removed again.
+//
+// A removal counts as its key's length plus 19 bytes, or as 157 bytes for a key above 16 KiB. A WATCH of a missing key may fail
+// needlessly once the partition has exceeded [removals.Limit] since the WATCH, or has flushed more than [removals.Buckets] keys.
 
 // removalLimit returns how many bytes of removals the store remembers exactly.
 func (k *keyspace) removalLimit() int {

@@ -18,6 +18,9 @@ import (
 //   - The cursor's key is deleted and forgotten, so the scan starts again. The first page doubles with each restart, until it
 //     holds the whole database.
 //
+// A page grows to at most a quarter of the longest reply that the memory budget allows, and to 4 MiB in a script. If the new keys
+// exceed that size, the scan ends only if the client is faster than the writer.
+//
 // Each replica remembers the reads that it has answered. A script in the log must get the same page in all replicas, so from
 // [FencingLevel] on those scripts have a separate memory, which is part of the replicated state.
 

@@ -10,7 +10,8 @@ package store
 const (
 	// stepsPerFreedByte lets a script run a few commands for the shortest element, and dozens for the shortest key.
 	stepsPerFreedByte = 128
-	// changeBytes is the size of a [change] on a 64-bit processor.
+	// changeBytes is the size of a [change] on a 64-bit processor. Each deleted key counts as at most that much written data,
+	// apart from its notifications.
 	changeBytes = 80
 )
 

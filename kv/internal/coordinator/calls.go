@@ -82,7 +82,7 @@ func (a *Actor) receiveRequest(from actors.Ref, q message.Request) {
 		a.respond(c, a.downloads.Fetch(q, a.ctx.Now()))
 	case !a.leads():
 		a.respond(c, message.Response{Outcome: message.NotLeader})
-	case q.Wait != nil && q.Wait.Step == message.Leave:
+	case q.Wait != nil && q.Wait.Step == message.Leave: // the router got a notice of progress for a call that it has given up
 		a.calls.noteAbandoned(c)
 	case len(q.Body) == 0: // a client looks for the coordinator
 		a.respond(c, message.Response{Outcome: message.Done})

@@ -104,7 +104,8 @@ func (a *Actor) repeatReleases() {
 	}
 }
 
-// isUnreachable reports whether a round should not try to use a partition.
+// isUnreachable reports whether a round should not try to use a partition. The router gives up on a leader after 200 ms of silence
+// and a search of another 200 ms. A distant leader gets more time for both.
 func (a *Actor) isUnreachable(number int) bool {
 	failedUntil := a.partitions[number].failedUntil
 	return a.router.Unreachable(number) || (failedUntil != 0 && a.ctx.Now() < failedUntil)

@@ -13,11 +13,12 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// The checks of streams. The rules are in the section "Guarantees" of docs/use/redis.md.
+// The checks of streams. The rules are in the section "Streams" of docs/use/redis.md.
 const (
 	// StreamsKeepEntries requires that an entry is added once, with a rising ID, and that reads skip no entry.
 	StreamsKeepEntries = "streams-keep-entries"
-	// GroupsDeliverOnce requires that a group delivers each entry to one consumer, for which it is then pending.
+	// GroupsDeliverOnce requires that a consumer group delivers each stream entry to one consumer, and then lists the entry as pending
+	// for that consumer.
 	GroupsDeliverOnce = "groups-deliver-once"
 )
 
