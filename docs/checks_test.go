@@ -2,14 +2,37 @@ package docs_test
 
 import (
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/goccy/go-yaml"
+
 	"github.com/understudy-kv/understudy/sim/mutants"
 )
+
+// A rule is an entry in the first document of the mutants' index.
+type rule struct {
+	Text    string   `yaml:"rule"`
+	Mutants []string `yaml:"mutants"`
+	Checks  []string `yaml:"checks"` // if omitted, the checks that catch its mutants
+}
+
+// readRules returns the rules of all subjects.
+func readRules(t *testing.T) (rules []rule) {
+	text, _, _ := strings.Cut(read(t, "../scenarios/mutants/index.yaml"), "\n---\n")
+	var subjects map[string][]rule
+	if err := yaml.UnmarshalWithOptions([]byte(text), &subjects, yaml.Strict()); err != nil {
+		t.Fatal(err)
+	}
+	for _, subject := range slices.Sorted(maps.Keys(subjects)) {
+		rules = append(rules, subjects[subject]...)
+	}
+	return rules
+}
 
 // Each rule names checks and mutants that exist and belong together. A check may be a Go test.
 func TestEachRuleNamesWhatChecksIt(t *testing.T) {
@@ -17,30 +40,33 @@ func TestEachRuleNamesWhatChecksIt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkNames, tests := read(t, "../sim/check/names.go")+clientSources(t, false), testNames(t)
-	table := regexp.MustCompile(`(?m)^\| .*`).FindAllString(read(t, "../scenarios/mutants/README.md"), -1)
-	table = slices.DeleteFunc(table, func(row string) bool { return strings.HasPrefix(row, "| Rule |") || strings.HasPrefix(row, "| --- |") })
-	if len(table) < 150 {
-		t.Fatalf("the tables have %d rows", len(table))
+	caughtBy := map[string][]string{}
+	for _, m := range all {
+		caughtBy[m.ID] = m.Checks
 	}
-	for _, row := range table {
-		cells := strings.Split(strings.Trim(row, "|"), "|")
-		if len(cells) != 3 {
-			t.Fatalf("%q has %d cells", row, len(cells))
-		}
-		rule, checks, ids := cells[0], inCode(cells[1]), inCode(cells[2])
-		for _, name := range checks {
-			if isTest := strings.HasPrefix(name, "Test"); (isTest && !tests[name]) || (!isTest && !strings.Contains(checkNames, `= "`+name+`"`)) {
-				t.Errorf("%s: there is no check or test %s", rule, name)
+	checkNames, tests := read(t, "../sim/check/names.go")+clientSources(t, false), testNames(t)
+	rules := readRules(t)
+	if len(rules) < 150 {
+		t.Fatalf("the index has %d rules", len(rules))
+	}
+	for _, r := range rules {
+		checks := r.Checks
+		if len(checks) == 0 {
+			for _, id := range r.Mutants {
+				checks = append(checks, caughtBy[id]...)
 			}
 		}
-		if len(checks) == 0 || len(ids) == 0 {
-			t.Errorf("%s: it needs a check and a mutant", rule)
+		for _, name := range checks {
+			if isTest := strings.HasPrefix(name, "Test"); (isTest && !tests[name]) || (!isTest && !strings.Contains(checkNames, `= "`+name+`"`)) {
+				t.Errorf("%s: there is no check or test %s", r.Text, name)
+			}
 		}
-		for _, id := range ids {
-			i := slices.IndexFunc(all, func(m mutants.Mutant) bool { return m.ID == id })
-			if i < 0 || !intersect(all[i].Checks, checks) {
-				t.Errorf("%s: the index has no mutant %s that one of %v catches", rule, id, checks)
+		if r.Text == "" || len(checks) == 0 || len(r.Mutants) == 0 {
+			t.Errorf("%+v needs a text, a check and a mutant", r)
+		}
+		for _, id := range r.Mutants {
+			if !intersect(caughtBy[id], checks) {
+				t.Errorf("%s: the index has no mutant %s that one of %v catches", r.Text, id, checks)
 			}
 		}
 	}
@@ -73,14 +99,6 @@ func clientSources(t *testing.T, tests bool) string {
 		t.Fatal(err)
 	}
 	return text.String()
-}
-
-// inCode returns the words of a text that are set as code.
-func inCode(text string) (words []string) {
-	for _, match := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(text, -1) {
-		words = append(words, match[1])
-	}
-	return words
 }
 
 func intersect(a, b []string) bool {

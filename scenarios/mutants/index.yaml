@@ -1,3 +1,852 @@
+# This file has two YAML documents: the rules that the manual states, by subject, and the mutants that break them.
+#
+# A rule is enforced by the checks or Go tests that catch its mutants. It lists checks of its own only if those differ, and each of
+# its mutants must then be caught by one of them. To watch a check catch a mutant, run 'understudy sim mutants G07'.
+#
+# When you add or change a rule of the manual, add or change it here. 'go test ./docs' verifies the names.
+
+Consistency:
+  - rule: Answered commands are linearizable.
+    mutants: [C2]
+  - rule: A read at the leader or at a follower misses no write that was acknowledged before it.
+    mutants: [M72, M76.a, FR01, FR04, FR05]
+  - rule: A leader confirms its leadership before it lets a follower read.
+    mutants: [FR02, FR03]
+    checks: [leases-rest-on-loyalty]
+  - rule: A transaction takes effect at one moment or not at all, and WATCH sees every change.
+    mutants: [T01, T14]
+  - rule: An answered write is on the disks of a majority.
+    mutants: [M22.a, M15]
+  - rule: A repeated command runs once.
+    mutants: [M81.a, T03, HW03]
+    checks: [exactly-once]
+  - rule: A large command is atomic, though it runs in slices and travels in pieces.
+    mutants: [L01, L02, L03, L04, L05]
+    checks: [exactly-once, linearizability, applied-never-goes-back, calls-are-tried-to-the-end, no-panic]
+  - rule: A call across partitions has no effect if the memory limit rejects a part of it.
+    mutants: [XP04]
+  - rule: SWAPDB and FLUSHALL change all partitions at one moment.
+    mutants: [XP05]
+    checks: [linearizability]
+  - rule: A command that failed for certain never runs, and the outcome of a read is never unknown.
+    mutants: [M80.a, G47, GU09]
+    checks: [definite-failure-stays-invisible]
+  - rule: A call is tried until its timeout.
+    mutants: [N06.c, ER01]
+  - rule: Overloaded means that a limit was reached, not that a leader was missing.
+    mutants: [ER02]
+  - rule: A read has the same result on every route, also if it depends on the time.
+    mutants: [RS06]
+  - rule: A scan ends although keys are added in front of it, or its cursor's key is deleted.
+    mutants: [RS07, RS08, RS09]
+    checks: [TestSimulatedScansPassRisingKeys, TestPagesDoubleWhileScansStartAgain, TestLoggedScanContinuesAtDeletedKeyAfterSnapshot]
+  - rule: A scan of the Go client returns every key in order, also while keys move.
+    mutants: [GC02, GC03]
+  - rule: An upload whose input breaks off keeps the old value.
+    mutants: [GC01]
+  - rule: No logged result depends on a replica's estimate of a key's use.
+    mutants: [HK01]
+  - rule: A change in place does not show in a rollback, a copy, a snapshot or an earlier result.
+    mutants: [IP01, IP02, IP03, IP05, SM01, SM02, SM03, SM05]
+  - rule: Caches, reads and snapshots change no result.
+    mutants: [SM04, SM06, SM07, SM08]
+  - rule: A remembered answer equals a computed answer.
+    mutants: [IP04]
+  - rule: How many keys an entry expires depends on its feature level.
+    mutants: [IP06]
+  - rule: RESTORE replaces a value and its TTL, and DUMP returns the present value.
+    mutants: [DR01, DR02]
+    checks: [linearizability]
+
+Sessions:
+  - rule: Writes and session reads have one order across partitions, so no read sees half of a transaction.
+    mutants: [S04, S07, S09, XP03]
+  - rule: A replica answers only up to a closed timestamp, at or below which no further write is committed.
+    mutants: [S01, S02, S03, S05, S06, S08, S10]
+    checks: [closed-stays-closed, stamps-ascend]
+  - rule: A token continues a session in another client.
+    mutants: [S17, S18]
+  - rule: A replica neither expires a key by its own clock nor shows an expired key.
+    mutants: [S12, S13]
+  - rule: MaxStaleness bounds the age of a read.
+    mutants: [S14, S15]
+  - rule: A session can start after its client's writes.
+    mutants: [S21, S22]
+  - rule: After Sync, a session sees all earlier writes.
+    mutants: [S16]
+  - rule: A pool that talks to one node reads its own writes.
+    mutants: [S19, V01]
+  - rule: Session reads continue without a leader.
+    mutants: [S11, S20]
+  - rule: Session reads find the quickest replica, and spread over equal replicas.
+    mutants: [QR01, QR02, QR03, QR04, QR05]
+  - rule: A connection's own write orders its later reads, in all partitions.
+    mutants: [V02]
+  - rule: WATCH records no version newer than what the connection then reads.
+    mutants: [V03]
+
+Mirrors:
+  - rule: Reads from a mirror keep the order of their session, and see no half of a transaction.
+    mutants: [MI01, MI02, MI03, MI04]
+    checks: [sequential-consistency]
+  - rule: A mirror shows no expired key, and keeps MaxStaleness.
+    mutants: [MI07, MI12]
+  - rule: A mirror gets every change, and reports only true changes.
+    mutants: [MI05, MI06, MI08]
+    checks: [mirror-changes-are-true, mirror-reads-follow-changes, mirrors-converge]
+  - rule: A mirror's age is never too low.
+    mutants: [MI10]
+  - rule: A mirror ends only for a stated reason, such as the loss of its user's permission.
+    mutants: [MI09]
+    checks: [mirrors-continue, users-are-confined]
+  - rule: Reads come from memory, and a mirror that nobody reads causes no log entry.
+    mutants: [MI11]
+    checks: [mirrors-answer, unread-mirrors-are-free]
+
+Availability:
+  - rule: A healthy majority serves every client within ten seconds of a lasting fault, and keeps serving it, even if the client reaches no other node.
+    mutants: [AV01, AV02, AV03, AV04, AV05, AV06, AV07, AV08, AV09, AV10]
+  - rule: A node that cannot serve turns its standalone clients away, whichever direction is cut.
+    mutants: [AP01, AP02, OS01]
+  - rule: Healed nodes serve everywhere.
+    mutants: [PT01]
+  - rule: A node that was cut off or paused never pops for its earlier waiters.
+    mutants: [AP03, AP04, OS02]
+  - rule: One cut link, or a fault of another node, closes no connection, replaces no master and stops no subscriber.
+    mutants: [AP05, AP06, AP07, OS03, OS04, OS05]
+    checks: [connections-kept, master-kept, applications-served, TestSimulatedSubscribersSurviveOneCutLink, TestSimulatedNodeWithTwoCutLinksKeepsTheMaster]
+  - rule: A master that cannot serve is replaced, whichever Sentinels the clients ask.
+    mutants: [LF01, LF02]
+    checks: [applications-served, TestSimulatedMasterWithOneNeighborResigns, TestSimulatedNodesWithoutClientsReplaceTheMaster]
+  - rule: A node in service serves the partitions whose replicas it cannot reach.
+    mutants: [LF03, LF04, LF05]
+  - rule: A flapping or lossy node gets no clients and no leadership, unless the whole network flaps.
+    mutants: [MC05, MC06, MC07, MC08, LF06, LF07, LF08]
+  - rule: A slow clock makes no link poor.
+    mutants: [MC09]
+  - rule: A withdrawn leader hands over even if another owner has withdrawn too.
+    mutants: [MC10]
+  - rule: The master and the leadership pass to a near node rather than a distant node.
+    mutants: [LF09, LF10, LF11]
+  - rule: A waiter whose client no longer renews it holds up its line for only three seconds.
+    mutants: [LF12]
+  - rule: A node whose links fail again at once stays out of service.
+    mutants: [OS06]
+  - rule: A master that hands over its role disconnects its clients.
+    mutants: [OS07]
+  - rule: The fence of a former master survives snapshots, covers rounds and follows moved keys.
+    mutants: [MF01, MF02, MF03]
+  - rule: Every connection of the master has its token, also in the backlog.
+    mutants: [MF04, MF05]
+  - rule: A draining master answers whole pipelines, and no Sentinel names it.
+    mutants: [MF06, MF07]
+  - rule: A node that was cut off sends no command of a client that has left.
+    mutants: [MF08]
+  - rule: A stopping node fails its health check while it still serves.
+    mutants: [MF09]
+  - rule: Cluster clients leave a stopping node.
+    mutants: [SX05, SX06]
+  - rule: Strict mode counts everything once.
+    mutants: [SX01, SX02, SX03, SX11]
+  - rule: CLUSTER SLOTS names nodes that outlive the leader, and all commands agree on the replicas.
+    mutants: [SX07, SX09, SX10]
+  - rule: The events of a Sentinel port lead from each master to the next, and no client can forge an event.
+    mutants: [SN01, SN04]
+  - rule: A node that is cut off keeps no subscriber at its Sentinel port.
+    mutants: [SN02]
+  - rule: A command that was abandoned at a former master changes no key that a later master has answered for.
+    mutants: [SW01, SW02]
+  - rule: After a pause or a cut, a node starts nothing for a client that has left.
+    mutants: [SW04]
+  - rule: Planned work doubles no write, loses no job and pauses applications for less than a second.
+    mutants: [SW03, SW05]
+  - rule: SENTINEL FAILOVER moves the master, and needs a login.
+    mutants: [SN03, SN05]
+  - rule: A link whose bulk connection stalls counts as cut.
+    mutants: [OS08]
+
+Failures:
+  - rule: When a minority is down, a new leader is elected and nothing is lost.
+    mutants: [M90.a, M06.a]
+    checks: [who-hears-nothing-stands, leader-completeness]
+  - rule: A lost node's replicas are rebuilt on other nodes, also in the middle of a move.
+    mutants: [E08]
+    checks: [the-dead-are-replaced]
+  - rule: A healthy replica is removed only when its successor has caught up and all remaining replicas are healthy.
+    mutants: [E14, M68, G08]
+  - rule: A shrinking group keeps its live replicas while nodes die.
+    mutants: [HM08, HM09]
+  - rule: status names a cut link, and status --check then fails.
+    mutants: [HE01, HE02]
+  - rule: A partition without a majority answers nothing.
+    mutants: [M12.b, M19.a]
+  - rule: A power failure loses nothing that was acknowledged.
+    mutants: [M02.a, M36.a, M45.b]
+  - rule: Lost, repeated, late and reordered messages cause no wrong answer.
+    mutants: [M05.b, M20]
+  - rule: A paused or deposed leader's lease runs out.
+    mutants: [M77.b, M71.b]
+  - rule: A failed write or fsync stops the node.
+    mutants: [G48, M43]
+    checks: [durable-before-applied, real-files]
+  - rule: Damage is detected, and the replica does not vote until it is repaired.
+    mutants: [M40, M48.b]
+  - rule: A damaged replica is repaired without waiting for absent members.
+    mutants: [E26, E27]
+  - rule: A node warns before its volume fills. It then refuses growth until space is free, but serves reads and deletions.
+    mutants: [D01, D05, D06, D07]
+  - rule: No command takes the space that a restart and a compaction need, not even a deletion, an upload or a repeated command.
+    mutants: [D08, D09, D13, D14, D15]
+  - rule: Deletions that free nothing leave the space for a compaction, also after a failed snapshot or a restart.
+    mutants: [D30, D31, D32]
+  - rule: Pops continue while a snapshot is written or sent.
+    mutants: [D33]
+  - rule: Outdated reports do not make a node grant the same space twice.
+    mutants: [D22, D23, D24, D25, D26]
+  - rule: Growth that needs no grant does not outrun a follower's reports.
+    mutants: [D28, D29]
+  - rule: Repeated entries do not stop a follower that is short of space.
+    mutants: [D27]
+  - rule: A follower that cannot compact can still store a deletion.
+    mutants: [D17, D18, D20]
+  - rule: Neither cached scripts nor a snapshot in transfer make a node full.
+    mutants: [D11, D12]
+  - rule: Entries that wait for disk space do not delay an election.
+    mutants: [D10]
+  - rule: A node on an old copy of its disk stops when it meets a node that knew the newer state. New nodes refuse the copy too.
+    mutants: [N08.b, E20, E21, H16, H26]
+    checks: [recovery, old-copies-fall-silent]
+  - rule: A leader frees the pieces and long replies of dead clients when others need the memory, and no command runs twice.
+    mutants: [DC01, DC02, DC03]
+  - rule: A leader frees the pieces and long replies of dead clients when a disk is full.
+    mutants: [DC04]
+  - rule: A burst of messages waits for a subscriber behind a slow link.
+    mutants: [RS10]
+  - rule: Entries, requests, replies, messages and snapshots cross a slow link about once, also if the leader takes a snapshot meanwhile or a node returns.
+    mutants: [LK01, LK02, LK05, LK08, LK10, LK11, LK12, LK13]
+    checks: [data-is-sent-once, TestScripts, TestBulkMessagesDoNotWaitForADeadPeer, TestPiecesCrossASlowLinkOnce, TestARequestThatHasJustArrivedIsNotSentAgain]
+  - rule: A slow link is kept full, and a large snapshot arrives over it.
+    mutants: [LK09, G49]
+    checks: [links-are-used, convergence]
+  - rule: Calls wait while their data moves, and time out when it stops. Short writes overtake a burst.
+    mutants: [LK03, LK06, LK07, LK04]
+    checks: [slow-links-cause-no-errors, stalled-calls-time-out]
+  - rule: A router counts each wait of a call under its reason, and every wait ends.
+    mutants: [AV12]
+  - rule: A follower that has dropped its state recovers if the fetched snapshot is unreadable.
+    mutants: [FN03]
+    checks: [convergence]
+  - rule: A wrong wall clock does not move the stamps.
+    mutants: [N10.a, N10.d]
+  - rule: A replica that diverges stops within 256 entries, even if it leads.
+    mutants: [H01, H02]
+  - rule: A command that panics is undone and gets an error.
+    mutants: [H03]
+  - rule: A damaged replica is found, and stays quarantined.
+    mutants: [CP01, CP02, CP05, CP11, CP12]
+  - rule: A move compares before it drops a healthy replica.
+    mutants: [CP10]
+  - rule: A sound replica is not accused.
+    mutants: [CP03, CP04, CP08, CP09]
+  - rule: A panic stops only its replica.
+    mutants: [CP06, CP07]
+  - rule: Offline replays keep only sound data.
+    mutants: [OC01, OC02, OC03, OC05]
+  - rule: A stopped partition's nodes pass /servez.
+    mutants: [OC04]
+  - rule: Nodes that cannot count toward a majority fail /servez?majority, but never all nodes.
+    mutants: [KB01, KB02]
+
+Directory group:
+  - rule: Each change makes one new epoch, and steps decided on an older map are refused.
+    mutants: [G02]
+  - rule: The directory has three replicas, or five in a larger cluster.
+    mutants: [G03]
+  - rule: A matched directory group survives what partitions survive.
+    mutants: [DZ01, DZ02, DZ03, DZ04]
+  - rule: status names a partition that has been unable to serve for ten seconds, and none that serves.
+    mutants: [OU01, OU02, OU03]
+  - rule: status predicts losses.
+    mutants: [DZ05, DZ06]
+  - rule: A node keeps the newest map in a file, and never goes back to an older one.
+    mutants: [E09, E10]
+    checks: [epochs-never-go-back]
+  - rule: Data is served while the directory has no majority.
+    mutants: [G50]
+  - rule: A replica begins with the initial members as voters.
+    mutants: [E01]
+    checks: [founders-never-change]
+  - rule: No node ID is used twice.
+    mutants: [E03]
+  - rule: Only other initial members admit an initial member with a new disk.
+    mutants: [H07]
+  - rule: The map stops no replica. A replica leaves when its group proves that it was removed.
+    mutants: [G01]
+  - rule: A node is forgotten only when no owner list and no move names it.
+    mutants: [E04]
+  - rule: A displaced member keeps its place if it returns.
+    mutants: [E24]
+  - rule: A server with an empty disk can always join.
+    mutants: [E25]
+  - rule: A stopping node hands over its groups, also after the members have changed.
+    mutants: [EX02]
+  - rule: When all nodes are ready, any one may stop.
+    mutants: [E22, E23, ER03]
+  - rule: An initial member with intact data can restart after the other initial members were removed.
+    mutants: [SL03]
+
+Controller:
+  - rule: An idle controller changes nothing and sends few requests.
+    mutants: [G51]
+  - rule: Moves begin when the goal has been stable.
+    mutants: [G04]
+  - rule: A move ends when its voters are committed under its epoch.
+    mutants: [E02, E05]
+  - rule: One move adds one node, drops one, or both.
+    mutants: [G05]
+  - rule: The directory moves first, then the groups with the fewest healthy replicas.
+    mutants: [G06]
+  - rule: A node receives four replicas at a time, and the cluster has at most 64 moves.
+    mutants: [G07, H08]
+  - rule: A dead owner goes in a step of its own only if three owners remain.
+    mutants: [E28]
+  - rule: A move goes only to a node with capacity for it.
+    mutants: [B01, B02]
+  - rule: A move to a node that is down or too slow is cancelled.
+    mutants: [E08, G09]
+  - rule: The time for a move doubles with each failure.
+    mutants: [G10]
+  - rule: Other nodes take the share of a node that fails moves.
+    mutants: [H09, H24]
+  - rule: After the grace period another node stands in for a stopped replica.
+    mutants: [H10, H11]
+  - rule: Each of several partitions returns to its first owner, once that node is stable, has caught up and reaches the other replicas.
+    mutants: [E15, G11, G12]
+  - rule: The controller waits before it repeats a failed transfer.
+    mutants: [H12]
+  - rule: The only partition is led by the Sentinel master in time, and does not return to its first owner.
+    mutants: [LP01, LP02]
+  - rule: A master with a cut link does not take over, but a controller's cut link does not hold it back.
+    mutants: [LP03, LP04]
+  - rule: An avoided node, or one with a slow disk, hands over both roles.
+    mutants: [LP05, LP06]
+  - rule: A disk is marked as slow if it is far slower than a majority's, or stalls again and again.
+    mutants: [LP07, LP08, LP10]
+  - rule: A disk is no longer marked as slow after a period of recovery, also in an idle cluster.
+    mutants: [LP09, LP11]
+  - rule: The default times are the documented ones. Scenarios use fixed fractions of them.
+    mutants: [H17, H18]
+  - rule: A node is absent only if most nodes, and at least two, miss it.
+    mutants: [E06, G13]
+  - rule: A link that fails in one direction, or a disk that hangs, makes a node absent.
+    mutants: [G14, G15]
+    checks: [the-absent-are-called-down]
+  - rule: A node is down after it was absent for two rounds, and dead only after the grace period.
+    mutants: [G16, E13]
+    checks: [grace-is-respected]
+  - rule: Downtime falls no faster than time passes, and a new controller continues the count.
+    mutants: [G17, G18, E07]
+
+Feature levels:
+  - rule: The map gets a level when all members support it, even those that are down. Partitions follow once all members have stored that map.
+    mutants: [G19, G20, G21]
+  - rule: One member can hold the level until the operator raises it.
+    mutants: [UP01]
+  - rule: A new cluster does not wait for initial members that have never started.
+    mutants: [B04]
+  - rule: Clients hold an operation back until the map has its level, and leaders until their store has it.
+    mutants: [G22, T06]
+  - rule: The directory of a static cluster starts when all members know of it.
+    mutants: [E16]
+  - rule: A replica answers Invalid to an operation above its level.
+    mutants: [H04]
+  - rule: A released level never gets another Redis command or option.
+    mutants: [LV01, LV02, LV03]
+  - rule: A binary that lacks the level of its map exits, and is not admitted as a late initial member.
+    mutants: [H05, H06]
+
+Expiry:
+  - rule: An expired key stays absent for reads and writes under any leader, also if the clocks go back before it is removed.
+    mutants: [T07, G23, G24]
+  - rule: Keys expire by the leader's clock, neither early nor late, also for reads at a follower.
+    mutants: [T08, FR06]
+    checks: [keys-expire-on-time]
+  - rule: A read that meets a key at its expiry waits for an entry.
+    mutants: [G25]
+  - rule: Keys expire by the majority's time if the leader's clock differs by a minute, and at once if most clocks jump together.
+    mutants: [G27, G28]
+  - rule: Hash fields expire by the leader's clock, and an idle leader removes them.
+    mutants: [HX01, HX08]
+  - rule: An expired field that is still stored stays absent, also when the clocks go back.
+    mutants: [HX02, HX07]
+  - rule: The expiry of a hash field fails a watch, and the field's removal does not disturb undo.
+    mutants: [HX04, HX05, HX06]
+  - rule: A snapshot holds the deadlines of fields.
+    mutants: [HX03]
+    checks: [replicas-agree]
+  - rule: An idle leader removes the expired keys of every database after a second, in few entries.
+    mutants: [T09, G26, DB02]
+  - rule: Background entries are small.
+    mutants: [BG01, BG02, BG03, BG04, BG05]
+
+Blocking commands and streams:
+  - rule: With redelivery, a job whose reply may be lost returns within 15 seconds.
+    mutants: [JB01, JB02, JB04, JB06, JB08, JB09, JB12, JB13]
+  - rule: An unconfirmed job also returns after the clock is set back.
+    mutants: [JB10]
+  - rule: Unconfirmed elements move with their list.
+    mutants: [JB03]
+    checks: [moved-keys-are-intact]
+  - rule: Without a fault, and in planned work, no job is delivered twice.
+    mutants: [JB05, JB07, JB11, JB14]
+  - rule: The waiters of a lock are served in order, as soon as it is free.
+    mutants: [LQ01, LQ02, LQ04, LQ07]
+  - rule: A lock without waiters is a plain write.
+    mutants: [LQ08]
+  - rule: A waiter that has died delays a lock by up to a second.
+    mutants: [LQ03]
+  - rule: A graceful shutdown frees the program's locks.
+    mutants: [LQ05, LQ06]
+  - rule: QUIT repeats no job.
+    mutants: [JB15]
+  - rule: Unsent replies are never confirmed.
+    mutants: [JB16]
+  - rule: Idle connections slow down no others.
+    mutants: [RQ01]
+  - rule: No element is lost or delivered twice.
+    mutants: [T10, T04]
+    checks: [definite-failure-stays-invisible, exactly-once]
+  - rule: A waiter gets its place after a linearizable read.
+    mutants: [G29]
+    checks: [leases-rest-on-loyalty]
+  - rule: Waiters are served in the order of their arrival. Within a millisecond, the oldest connection goes first.
+    mutants: [T11, G30, G32]
+  - rule: A waiter keeps its place however long its pop takes, and if another client takes its element.
+    mutants: [B03, G33]
+  - rule: A push is answered after all pops that it triggers, but waits at most 500 ms.
+    mutants: [G34, G35, G36, L06]
+    checks: [pushes-wait-for-pops]
+  - rule: Waiting costs no entry and one renewal for each client, and each element wakes one waiter.
+    mutants: [G37, G31]
+  - rule: After a leader change waiters are served, and keep their order.
+    mutants: [T12, G38]
+  - rule: The waiters of a silent client are dropped, and get their places back if it returns.
+    mutants: [G39, G40]
+    checks: [waiters-are-served]
+  - rule: With keys in several partitions, the first key that is ready is popped.
+    mutants: [G41]
+  - rule: A timeout ends no sooner than asked, and not beside an element.
+    mutants: [G42, G43]
+  - rule: Waiters beyond 16,384 places queue in their client, and keep their order.
+    mutants: [H13, H14]
+    checks: [waiters-keep-order]
+  - rule: Later commands of a connection wait behind a blocked one.
+    mutants: [H22]
+  - rule: A closed connection stops waiting.
+    mutants: [H23]
+  - rule: The IDs of stream entries increase, also when a new leader's clock is behind.
+    mutants: [ST01]
+  - rule: A group delivers each entry once, and snapshots hold its pending entries.
+    mutants: [ST04]
+  - rule: An entry wakes every XREAD, which resolves $ only once.
+    mutants: [ST02, ST03]
+  - rule: Deleting a stream wakes the readers of its groups.
+    mutants: [ST05]
+  - rule: A leader confirms new waiters only with a read of its own term.
+    mutants: [SL01]
+  - rule: WATCH ignores consumer groups.
+    mutants: [DF02, DF03]
+  - rule: Client IDs are unique.
+    mutants: [DF04]
+
+Databases:
+  - rule: Keys of different databases are independent, also when a command is undone or a database is flushed.
+    mutants: [DB01, DB06]
+    checks: [linearizability]
+  - rule: SWAPDB fails the watches of both databases, and wakes their blocked clients.
+    mutants: [DB03, DB07]
+  - rule: A snapshot holds every database as it was at one moment.
+    mutants: [DB05]
+    checks: [recovery]
+  - rule: Only database 0 exists below feature level 6.
+    mutants: [DB04]
+  - rule: RESET returns a connection to database 0.
+    mutants: [DB08]
+  - rule: DBSIZE counts all partitions at one moment.
+    mutants: [DB09]
+
+Messages and invalidations:
+  - rule: A subscriber receives each later message once and in order, also across failovers, or is closed.
+    mutants: [PS01, PS03, PS04, PS05, PS08]
+  - rule: An undone or uncommitted command publishes nothing.
+    mutants: [PS02, PS09]
+  - rule: Without faults, PUBLISH counts all receivers.
+    mutants: [PS06]
+    checks: [receivers-are-counted]
+  - rule: Neither a leader change nor a burst on other channels closes a subscriber.
+    mutants: [PS07, PS31, KN07, KN08]
+  - rule: A partition other than 0 delays a first subscription by at most four seconds.
+    mutants: [PS37]
+  - rule: Shard messages keep the order of a key in a partition that their subscriber does not follow.
+    mutants: [PS38]
+  - rule: Shard messages keep the order of a key when partition 0 changes its leader.
+    mutants: [PS39, PS40]
+  - rule: Go clients receive and delay only their channels.
+    mutants: [PS29, PS30]
+  - rule: The messages of commands that share a key or a connection keep their order across partitions.
+    mutants: [PS15, PS16, PS17]
+  - rule: Sessions and the replica port read the writes that precede a message or an invalidation of their node.
+    mutants: [PS19, PS22, TR06]
+  - rule: A connection's next message follows the messages of its round.
+    mutants: [PS18]
+  - rule: A library's subscription resumes after an outage.
+    mutants: [PS21]
+    checks: [TestSimulatedSubscriberRecoversFromAnOutage]
+  - rule: The reply to a repeated command waits for the subscribers, and counts them.
+    mutants: [HR01]
+  - rule: A closed connection no longer counts as a receiver.
+    mutants: [PS23]
+  - rule: Without faults, PUBLISH in a script counts the subscriptions that were confirmed before the script was sent.
+    mutants: [PS24, PS25]
+  - rule: A silent node delays scripts only once, and its subscribers count again when it returns.
+    mutants: [PS26, PS27]
+  - rule: A script that is run again for a count keeps its place in its pipeline.
+    mutants: [PS28]
+  - rule: A tracked key is invalidated when it is written, expires, is flushed or can no longer be tracked.
+    mutants: [TR01, TR02, TR03, TR04, TR05]
+  - rule: A key that a script has read is invalidated, even if it changes before the script's reply.
+    mutants: [TR07]
+  - rule: A script tracks the keys that it reads, declared or not.
+    mutants: [TR17]
+  - rule: Every transaction registers its keys before it reads them.
+    mutants: [TR18]
+  - rule: A subscriber receives exactly the committed keyspace notifications, or is closed.
+    mutants: [KN03, KN09]
+    checks: [key-events-in-order]
+  - rule: A Go watcher ends at a later flush or swap of its database, and not at an earlier one.
+    mutants: [GC04, GC05, GC06]
+  - rule: A user watches only keys that a rule covers.
+    mutants: [GC07]
+  - rule: A running Go client logs in with its newest password.
+    mutants: [GC08]
+  - rule: CONFIG SET turns keyspace notifications on in every partition.
+    mutants: [NF01]
+    checks: [events-complete]
+  - rule: Notifications continue after restarts and changes of the partition count.
+    mutants: [KN01, KN02]
+    checks: [key-events-in-order]
+  - rule: Expiry is announced within a second.
+    mutants: [KN04, KN05]
+    checks: [expiry-is-announced]
+
+Scripts:
+  - rule: TIME rises within a partition, whether or not a script runs in a round, and when a key moves.
+    mutants: [PS20, TM01]
+  - rule: A script that exceeds a budget is undone, and pcall cannot catch that.
+    mutants: [SC3, SC6]
+  - rule: The memory limit counts what a script can reach, and no garbage.
+    mutants: [SC11, SC12]
+  - rule: A script has the limits of the feature level at which it was logged.
+    mutants: [SC13, SC14]
+  - rule: An error keeps a script's earlier writes.
+    mutants: [SC4]
+  - rule: A key of another partition undoes a script, also after an upgrade.
+    mutants: [SC9]
+    checks: [linearizability]
+  - rule: A script that was refused for a missing text never runs under that serial.
+    mutants: [SC5]
+  - rule: Replicas keep the same texts and partition number, also after a snapshot.
+    mutants: [SC1, SC2, SC7]
+  - rule: A script whose text is missing keeps its place in a pipeline.
+    mutants: [SC8]
+    checks: [streams-keep-order]
+  - rule: Undeclared keys keep the order of their connection.
+    mutants: [SC10]
+    checks: [TestSimulatedScriptsKeepTheirPlace, TestWhichCallsAreOrdered]
+  - rule: Every call uses the newest library.
+    mutants: [FU01, FU02, FU03, FU04, FU05, FU06, FU07]
+  - rule: Library variables do not survive a call.
+    mutants: [FU08]
+  - rule: Libraries grow only as far as they fit into memory.
+    mutants: [FU10, FU11, FU12]
+  - rule: A script earns steps by removing data that it has not created.
+    mutants: [RM01, RM02, RM03, RM04]
+
+Pipelines:
+  - rule: Commands of a connection keep their order if they share a key or a hash tag, or if the cluster has one partition.
+    mutants: [N06.e, T15, G44, G45]
+    checks: [streams-keep-order, linearizability]
+  - rule: Ordered pipelines keep their order across partitions, also when a script turns out to need another partition.
+    mutants: [XP01, XP02]
+    checks: [linearizability]
+  - rule: A part of a batch that does not fit is undone and repeated, and so are the parts behind it. A read is repeated alone.
+    mutants: [T16, G46, H15]
+  - rule: Replies keep the order of their commands.
+    mutants: [H19]
+  - rule: Writes that the front end joins overtake no command between them.
+    mutants: [H25]
+  - rule: Commands about all keys keep their place.
+    mutants: [H20]
+  - rule: WATCH never shares an entry with writes, so it tells earlier writes from later ones.
+    mutants: [H21]
+  - rule: A command that others follow gets no error that would make a library repeat the pipeline.
+    mutants: [SL02]
+  - rule: No command fails its neighbors.
+    mutants: [DF01]
+
+Rounds:
+  - rule: A step runs once, with the effect of its dry run, if and only if its round was committed.
+    mutants: [KS12, KS13, KS16, KS18]
+  - rule: Nothing reads, changes or expires a locked key.
+    mutants: [KS01, KS02, KS03, KS04, KS06]
+    checks: [locks-are-kept]
+  - rule: A snapshot holds the locks.
+    mutants: [KS05]
+  - rule: A guess is never trusted, and never makes a script panic.
+    mutants: [KS15, RW05]
+    checks: [linearizability, no-panic]
+  - rule: No result leaves the coordinator before the decision.
+    mutants: [KS09]
+  - rule: Late requests from an earlier round or coordinator have no effect.
+    mutants: [KS10, KS11, KS14]
+  - rule: A decision is stamped above what its clients have seen, and below its real runs.
+    mutants: [KS17, KS22]
+    checks: [session-order, round-stamps-ascend]
+  - rule: With many partitions, a command needs no more messages and syncs than documented.
+    mutants: [KS28, KS29]
+  - rule: A read across partitions sees one moment.
+    mutants: [KS07, KS08, KS24, KS25]
+    checks: [linearizability]
+  - rule: A reply shows every change that makes a second pass necessary.
+    mutants: [KS26, KS27]
+  - rule: A crashed coordinator's locks are released within two seconds of the election.
+    mutants: [KS19]
+  - rule: A command waits for at most two rounds, even behind slow calls, which do not time out.
+    mutants: [KS20, RW01, RW02]
+  - rule: A command does not wait for queued calls that their clients have given up.
+    mutants: [RW09]
+  - rule: A command has the same effect across partitions as in one.
+    mutants: [KS23]
+  - rule: Failing commands neither undo a transaction nor cost an attempt each.
+    mutants: [RW03, RW04]
+  - rule: A key that a round has seen expire stays absent, and a lock delays the expiry of no other key.
+    mutants: [RW06, RW07]
+    checks: [steps-run-if-decided, expired-keys-are-removed]
+  - rule: A partition without a majority does not stop work that avoids it.
+    mutants: [KS21]
+
+Backups:
+  - rule: A backup holds exactly the entries and the decided rounds up to its cut.
+    mutants: [BK01, BK02, BK03, BK04, BK06]
+  - rule: A backup holds everything that was committed before it began.
+    mutants: [BK05]
+  - rule: A snapshot is a whole backup only if it is new enough, and is streamed without loss.
+    mutants: [FN01, FN02]
+  - rule: An archive shows each gap, and a new base causes none.
+    mutants: [AR01, AR02]
+  - rule: A restore holds exactly the entries and the decided rounds up to its moment, also while keys move.
+    mutants: [AR03, AR04, AR05, AR06]
+  - rule: Neither retention nor a crash takes a moment that the archive should keep.
+    mutants: [AR07, AR08]
+  - rule: An outage of the archive's follower leaves no gap while the nodes have space, and every gap is reported.
+    mutants: [AR09, AR10]
+  - rule: Entries that are kept for the archive give way when memory or disk space is needed.
+    mutants: [AR11, AR12]
+  - rule: A directory with several histories restores correctly, or names the cause.
+    mutants: [AR13]
+  - rule: An archive lists every flush.
+    mutants: [AR14]
+
+Users:
+  - rule: EXEC checks its commands against the current rules, and its scripts carry those rules to the replicas.
+    mutants: [AC01, AC08, AC02]
+  - rule: Users survive restarts and snapshots, and never go back to an older version.
+    mutants: [AC03, AC07, AC09, AC10]
+    checks: [users-are-current, recovery]
+  - rule: A starting node serves only once the directory group has confirmed its users.
+    mutants: [AC04, AC05]
+  - rule: Clients that fetch the map receive no users.
+    mutants: [AC06]
+  - rule: BCAST names only keys that the current rules permit.
+    mutants: [AC11]
+  - rule: Direct reads and series of writes are checked like other commands.
+    mutants: [UF01, UF02, UF03]
+  - rule: Go clients have exactly their permissions.
+    mutants: [GU04, GU08, GU10, GU11, GU14]
+    checks: [users-are-confined, users-are-served]
+  - rule: Forged requests fail.
+    mutants: [GU01, GU02, GU03, GU05, GU06, GU07, GU12, GU13]
+    checks: [forgeries-fail]
+
+Prefix rules:
+  - rule: Keys move to the partition of their rule.
+    mutants: [PR01]
+  - rule: A change of the rules moves every changed prefix.
+    mutants: [PR02]
+  - rule: Rules, groups and bans are followed.
+    mutants: [PR03, PR11, PR12, PR13]
+  - rule: Only lasting traffic changes a rule.
+    mutants: [PR14, PR15, PR16]
+  - rule: A full cluster grows although an automatic rule covers its data.
+    mutants: [PR04]
+  - rule: A scan misses no key that a rule moves.
+    mutants: [PR05, PR09]
+  - rule: Rules do not slow scans down.
+    mutants: [PR10, SX08]
+  - rule: Rules follow the keys that scripts really touch.
+    mutants: [PR06]
+  - rule: Growth does not scatter a known queue.
+    mutants: [PR07]
+  - rule: Automatic rules yield to released Go clients.
+    mutants: [PR08]
+
+Partition count:
+  - rule: A change ends although clients keep adding keys.
+    mutants: [PC18]
+  - rule: A write that has waited is stamped above what its client has seen.
+    mutants: [RS01]
+    checks: [session-order, TestGates]
+  - rule: An automatic count returns to 1 after a removal or a higher factor, and for no other reason.
+    mutants: [PC20, PC21]
+  - rule: Every key has exactly one owner.
+    mutants: [PC02, PC08]
+    checks: [keys-have-one-owner]
+  - rule: A write runs once although its key moves between two attempts.
+    mutants: [PC01, PC06]
+  - rule: A moved key keeps its version and its TTL, and a long value arrives with its latest content.
+    mutants: [PC04, PC07, PC10]
+  - rule: Keys above 16 KiB move by their positions, between short bounds.
+    mutants: [KY01, KY02, KY03]
+  - rule: Long keys need their feature level, and change no result of an earlier level.
+    mutants: [KY04, KY05, KY09]
+  - rule: Watchers learn of long keys, and scans retain few of them.
+    mutants: [KY06, KY07, KY08, KY10]
+    checks: [events-complete, caches-invalidated, TestEarlierReleasesLearnThatTheyHaveLostALongName, TestWatchNoticesALongKeyThatCameAndWent, TestScansRetainFewLongKeys]
+  - rule: A moving range is locked.
+    mutants: [PC09]
+  - rule: WATCH never passes wrongly.
+    mutants: [PC03, WX03, WX04, WX05]
+  - rule: WATCH aborts only for a change.
+    mutants: [WX01, WX02, WX09, WX10]
+  - rule: Locks expire keys in pieces.
+    mutants: [WX06, WX07, WX08]
+  - rule: Blocked clients follow their keys.
+    mutants: [PC05]
+  - rule: Subscribers miss nothing, or are disconnected.
+    mutants: [PC11, PC12]
+  - rule: A subscriber stays connected unless one of its shard channels moves.
+    mutants: [EX01]
+  - rule: A move invalidates tracked keys.
+    mutants: [PC13]
+  - rule: A backup holds each key once.
+    mutants: [PC14]
+  - rule: After ten seconds without an allowance, the throttle of a move admits one more long write.
+    mutants: [SL04]
+
+Memory and eviction:
+  - rule: Only unchanged keys that the current setting covers are evicted, and all partitions have that setting.
+    mutants: [EV01, EV02, EV05]
+  - rule: A volatile policy keeps the keys without a TTL.
+    mutants: [RS12]
+    checks: [only-the-cache-is-evicted]
+  - rule: A finished reply does not wait for the memory of running commands.
+    mutants: [SL05]
+  - rule: A snapshot frees deleted records as it advances.
+    mutants: [SL06]
+  - rule: Pops continue while a majority can do without an exhausted follower.
+    mutants: [SL07]
+  - rule: Pops stop once their group needs the last space of a follower.
+    mutants: [SL08]
+  - rule: A leader keeps to the disk space of a follower that is compacting.
+    mutants: [SL09]
+  - rule: A snapshot's share of memory follows everything that it has to write.
+    mutants: [SL10]
+  - rule: A new snapshot at the leader does not make a catch-up start over.
+    mutants: [SL11, SL12, SL13, CU01, CU02, CU05]
+  - rule: Backlogs are bounded.
+    mutants: [CU03, CU04, CU09]
+  - rule: Ready voters follow the log.
+    mutants: [CU06]
+  - rule: A node or a backup that waits for a snapshot gets its turn.
+    mutants: [SL14, SL15, CU07, CU08, CU10]
+  - rule: A healthy majority leaves a full disk behind.
+    mutants: [MC03, MC04, LB01, LB02, LB03, LB04, LB05]
+  - rule: The limits of a follower that stores no entries neither refuse nor evict data.
+    mutants: [RS02, RS03, RS04]
+  - rule: A writer that fills a follower's disk does not starve that follower.
+    mutants: [RS05]
+  - rule: A snapshot speeds up while writes wait for it.
+    mutants: [RS11]
+  - rule: Replicas agree on evictions.
+    mutants: [EV04]
+  - rule: An eviction invalidates caches, and is announced as evicted.
+    mutants: [EV03, EV07]
+  - rule: A write that alone exceeds the memory limit is refused, and evicts nothing.
+    mutants: [EV09, EV10]
+  - rule: Writers wait for eviction instead of being refused.
+    mutants: [EV06, ED01]
+  - rule: Reads at followers count as uses of a key.
+    mutants: [EV08]
+  - rule: A command that waits for the memory of its reply keeps its place, and does not time out.
+    mutants: [CM01, CM02, CM05]
+  - rule: A command that can never fit the memory budget is refused without effect.
+    mutants: [CM03]
+  - rule: Slow clients delay nobody while the memory that they hold is within the limit.
+    mutants: [CM06, CM07]
+  - rule: A slow client is closed when others need its memory.
+    mutants: [CM04, CM08]
+  - rule: A client may pause for any time while nobody needs its memory.
+    mutants: [PA01, PA02, PA03]
+  - rule: A blocked client that has left takes no job.
+    mutants: [PA04]
+  - rule: A dead host is closed, and so is a connection that has to end.
+    mutants: [PA05, PA06]
+  - rule: Paused clients free memory for another client's pipeline or messages.
+    mutants: [PA07, PA08]
+  - rule: A client that waits for the node or the cluster is not closed.
+    mutants: [CM09]
+  - rule: One unfinished command can always finish, and small commands do not starve it.
+    mutants: [CM10, CM11]
+  - rule: A cluster with full memory or disks spreads its keys over new nodes.
+    mutants: [FC01, FC04, FC06]
+  - rule: Moving keys take a node at most a tenth above its memory limit.
+    mutants: [FC02]
+  - rule: The successor of a node in a full cluster is refilled, if its whole share fits.
+    mutants: [FC03, FC05]
+  - rule: Balancing helps without harm.
+    mutants: [BA01, BA02, BA03, BA04, BA05, BA06, BA07, BA08, BA09]
+  - rule: No partition or node waits for room that another node has.
+    mutants: [BA10, BA11, BA12]
+  - rule: Only a fit node becomes the master, or ready.
+    mutants: [BA13, BA14]
+  - rule: Healing leaves headroom for writes.
+    mutants: [MC01, MC02, WH01, WH02, WH03, WH04, WH05, WH06, WH07, WH08, DZ07]
+  - rule: The capacity for a damaged replica stays reserved.
+    mutants: [HM10]
+  - rule: Moves count only on memory that eviction can free.
+    mutants: [HM11]
+  - rule: A follower reclaims space for a command above its ceiling.
+    mutants: [HM12]
+  - rule: A successor keeps capacity for the replicas of its predecessor.
+    mutants: [HM13]
+  - rule: A leader that cannot read committed entries hands over.
+    mutants: [HM14]
+  - rule: A command that exceeds its first allowance has no effect, and runs once when its turn comes.
+    mutants: [WM01, WM02]
+  - rule: Heavy requests take turns with those of other replicas.
+    mutants: [WM03]
+  - rule: A node applies one heavy write at a time, and every such write gets its turn.
+    mutants: [WM11, WM12, HW01, HW02]
+    checks: [convergence, TestNodeAppliesOneHeavyWriteAtATime, heavy-writes-take-turns]
+  - rule: The longest element that a command can store comes out again, with any partition count.
+    mutants: [WM13]
+  - rule: A reply shares the memory of its long elements, which changes neither its bytes nor its limit.
+    mutants: [WM14, WM15, WM16]
+  - rule: The logs of a node stay within their share of its memory.
+    mutants: [LM01, LM02, LM03, LM04]
+    checks: [logs-within-share, replicas-agree, TestWritesWaitForSnapshot]
+
+---
 # Planted bugs and the scenarios that catch them: see docs/internals/testing.md.
 # The patch of a mutant is ID.patch. One of its checks must be the first to fail.
 

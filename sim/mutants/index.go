@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/goccy/go-yaml"
+	"github.com/goccy/go-yaml/parser"
 
 	"github.com/understudy-kv/understudy/sim/plan"
 )
@@ -56,8 +57,8 @@ func Open(root string) ([]Mutant, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s is not the Understudy source tree, which has its mutants in %s: %w", root, Folder, err)
 	}
-	var all []Mutant
-	if err := yaml.UnmarshalWithOptions(text, &all, yaml.Strict()); err != nil {
+	all, err := decodeIndex(text)
+	if err != nil {
 		return nil, fmt.Errorf("%s: %s", path, yaml.FormatError(err, false, true))
 	}
 	seen := map[string]bool{}
@@ -73,6 +74,19 @@ func Open(root string) ([]Mutant, error) {
 		seen[m.ID] = true
 	}
 	return all, nil
+}
+
+// decodeIndex returns the mutants, which are the last YAML document of an index. The document before them has the rules that they
+// break, and is read only by the tests of the manual.
+func decodeIndex(text []byte) (all []Mutant, err error) {
+	file, err := parser.ParseBytes(text, 0)
+	if err != nil || len(file.Docs) == 0 {
+		return nil, err
+	}
+	if list := file.Docs[len(file.Docs)-1].Body; list != nil {
+		err = yaml.NodeToValue(list, &all, yaml.Strict())
+	}
+	return all, err
 }
 
 // Select returns the mutants with the given IDs, in the order of the index. Without IDs it returns all mutants. If fast

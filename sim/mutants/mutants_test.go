@@ -221,6 +221,7 @@ func TestBadIndex(t *testing.T) {
 		"- {id: A, bog: x}":            "bog",
 		"- {id: A, scenarios: [calm]}": `mutant "A" needs`,
 		"- {id: A, bug: x}":            `mutant "A" needs`,
+		"Rules: []\n---\n- {bog: x}":   "[3:4] unknown field",
 		"- {id: A, bug: x, scenarios: [calm]}\n- {id: A, bug: y, scenarios: [calm]}": "listed twice",
 	} {
 		root := t.TempDir()
