@@ -31,4 +31,32 @@
 //   - [Directory] checks the cluster maps, their moves and the final placement.
 //   - [Controller] checks the controller's decisions, and [Detector] its failure detection.
 //   - [Levels] checks feature levels, and [Counts] the automatic partition count.
+//
+// # Plans in which keys move
+//
+// The checks follow each key to its new partition. In a plan in which keys can move, they differ in these ways:
+//
+//   - [SyncCatchesUp] and [PoolsReadTheirWrites] cover the keys that were synced or written, instead of their whole
+//     partitions. A client cannot know which other keys share a partition at that moment.
+//   - A scan is checked as one read of each key, because it reads each partition at a different moment.
+//   - A call on several keys may lack versions in its results, because it may run across partitions.
+//   - A spare group holds no keys, so it counts neither for [ReadyMeansSafe] nor for a node's fair share.
+//   - [StreamOrder] covers only commands that share a key or a hash tag, even while there is one partition.
+//   - A replica of an added group does not count as damaged if its node has never saved anything for that group.
+//   - An added group may rise to the feature level of the first map, with which every node has started.
+//   - [ClientsRest] ignores a client's window for the coordinator while there is one partition, because hardly any call
+//     uses that window then.
+//
+// # Availability
+//
+// [Availability] follows every operation of the workload, except blocking commands. In addition, each client repeatedly
+// writes and reads every partition, and writes across partitions. If the workload has these features, each client also
+// uses sessions, waits for jobs in BLPOP, and subscribes to a channel. A third of the clients can reach only the healthy nodes.
+//
+// If the plan limits memory or volumes, they are filled before the faults begin, and that data is deleted or evicted during
+// the faults. Each client then also adds data. A refusal counts as service only if the committed data nearly fills a node.
+//
+// After the first 10 seconds, no call may fail, and no client may wait longer than 0.9 seconds plus 60 round trips. That is
+// shorter than most elections, so the faulty nodes must not keep causing them. A replica that lacks data which its volume
+// cannot hold is not healthy, and [DiskLimited] requires its node to report a full disk.
 package check

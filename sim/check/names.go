@@ -3,21 +3,24 @@ package check
 // This file names the checks. 'make manual' copies the comment of each block, and the first paragraph of each check's comment, to
 // docs/reference/checks.md. A second paragraph has the exact condition.
 //
+// The checks of sessions also cover the reads that mirrors answer. doc.go has the other conditions that span several checks.
+//
 // The checks consider an entry committed once any replica has applied it. They do not trust a leader's commit index.
 
 // Commands and transactions.
 const (
-	// Linearizability: one order of the operations explains all results, also for keys in several partitions and for ordered
-	// pipelines.
+	// Linearizability: one sequential order of the operations explains all results and respects real time. This also holds for keys in
+	// several partitions and for ordered pipelines.
 	//
 	// The operations on each key have an order that explains every reply, including its versions. Keys with the same hash tag
-	// share one order, which includes scans, and in which each command is atomic. The keys of a family, which lie in several
-	// partitions, also share one order. That order preserves each ordered pipeline, which amounts to strict serializability.
+	// share one order, which includes scans, and in which each command is atomic. The keys of a family, such as <f>a and <f>b,
+	// lie in several partitions and also share one order. That order preserves each ordered pipeline, which amounts to strict
+	// serializability.
 	// Porcupine searches for the order. An unanswered write may take effect at any later time, or never. Unanswered reads and
 	// definitely failed writes are omitted. A key with a TTL may be deleted at any moment, and then stays absent until it is
 	// written. A blocking pop counts as a pop, or has no effect if it times out.
 	Linearizability = "linearizability"
-	// ExactlyOnce: a command runs once, and no other command has the same ID.
+	// ExactlyOnce: a command runs at most once, and no other command has the same ID.
 	//
 	// If the log contains it again, the reply is the same. The reply to a Redis command is retained regardless of its length.
 	ExactlyOnce = "exactly-once"
@@ -47,7 +50,7 @@ const (
 	TriedToTheEnd = "calls-are-tried-to-the-end"
 	// OverloadIsReal: a client is told to reduce its load only if a node or the client itself has just reached a limit.
 	OverloadIsReal = "overload-is-real"
-	// LogsWithinShare: the logs of a node stay within their share of its memory.
+	// LogsWithinShare: the Raft logs of a node stay within their share of the node's memory.
 	LogsWithinShare = "logs-within-share"
 	// FreshReads: a read sees everything that was committed before it began.
 	//
@@ -58,7 +61,7 @@ const (
 	//
 	// A leader's answer to a read includes every entry that a leader of a later term committed before the read was sent.
 	LeaseDisjointness = "leases-are-disjoint"
-	// LeasesKept: no other leader can be elected while a leader serves reads from its lease, or lets a follower read.
+	// LeasesKept: no other leader can be elected while a leader serves reads from its lease, or while it lets a follower serve a read.
 	//
 	// When a leader answers a read, so many replicas are bound to it by a lease that the rest cannot elect another leader. A
 	// replica is bound if it has answered a heartbeat that arrived after the read, or less than the lease time before it by the
@@ -73,7 +76,8 @@ const (
 	// Writes are ordered by their stamps, and each read returns the state after the writes that precede it. If a session makes a
 	// call after another call was answered, the new call comes later in the order. A token continues a session.
 	SequentialConsistency = "sequential-consistency"
-	// ClosedStaysClosed: no write is committed at or below a timestamp that a replica has treated as complete.
+	// ClosedStaysClosed: once a replica has assumed that it has all writes up to a timestamp, no further write is committed at or
+	// below that timestamp.
 	//
 	// Once a leader has sent a closed stamp with a commit index, or a replica has answered a session read at an index, every
 	// later entry has a stamp above the stamp that was claimed to be closed.
@@ -83,20 +87,24 @@ const (
 	StalenessBounded = "staleness-is-bounded"
 	// SyncCatchesUp: after Sync, a session sees everything that the partition had committed before Sync began.
 	SyncCatchesUp = "sync-catches-up"
-	// PoolsReadTheirWrites: a pooled session, as on the replica port, sees every write that its router has acknowledged.
+	// PoolsReadTheirWrites: a session that several connections share, as on the replica port, sees every write that its node has
+	// acknowledged.
 	PoolsReadTheirWrites = "pools-read-their-writes"
-	// ReadsOutliveLeaders: the last running replica of a partition still answers every session whose position it has reached.
+	// ReadsOutliveLeaders: the last running replica of a partition still answers a session's reads, if it has everything that the
+	// session has seen.
 	ReadsOutliveLeaders = "reads-outlive-leaders"
-	// ReadsFindQuickReplicas: session reads go to the nearest replica, leave it while it is slow, and spread over equal replicas.
+	// ReadsFindQuickReplicas: session reads go to the nearest replica, avoid that replica while it is slow, and are spread over
+	// equally fast replicas.
 	//
 	// A read that follows its session's write takes no second distant round trip. A near follower answers it if it catches up
 	// before the distant leader can answer. A session that rarely writes stays with its near replicas in all partitions.
 	ReadsFindQuickReplicas = "reads-find-quick-replicas"
 )
 
-// Mirrors. The checks of sessions also judge the reads that mirrors answer.
+// Mirrors.
 const (
-	// MirrorChangesTrue: a watcher gets each key's values in the store's order, and one partition's transaction in one batch.
+	// MirrorChangesTrue: a watcher receives each key's values in the order in which they were written. It receives the changes of a
+	// transaction within one partition in one batch.
 	//
 	// After each batch, the watcher's keys of each partition are a state of that partition, and no earlier state than before. So
 	// it gets no value that never existed, and no deletion that never happened. A key that may have moved within the mirror's age
@@ -104,13 +112,14 @@ const (
 	MirrorChangesTrue = "mirror-changes-are-true"
 	// MirrorAgeTrue: a mirror has every write that was committed longer ago than the age that it reports.
 	MirrorAgeTrue = "mirror-age-is-true"
-	// MirrorReadsFollowChanges: a session reads nothing older than what a watcher of its client's mirrors has taken.
+	// MirrorReadsFollowChanges: once a mirror's watcher has received a change, the sessions of the same client read nothing older.
 	MirrorReadsFollowChanges = "mirror-reads-follow-changes"
 	// MirrorsContinue: a mirror ends only if it is closed, exceeds its memory limit, or its user loses the permission.
 	//
 	// Its first load may also fail below its feature level, or in an outage if the owner has not asked it to keep trying.
 	MirrorsContinue = "mirrors-continue"
-	// MirrorsConverge: after healing, each mirror and the sum of its changes equal the store, within the mirror's memory limit.
+	// MirrorsConverge: after healing, each mirror has the same data as the store and is within its memory limit. Replaying its
+	// reported changes also gives that data.
 	MirrorsConverge = "mirrors-converge"
 	// MirrorsAnswer: in a healed cluster, a mirror answers most reads at once, although another client keeps writing its keys.
 	MirrorsAnswer = "mirrors-answer"
@@ -120,7 +129,8 @@ const (
 
 // Work across partitions.
 const (
-	// StepsAtomic: a step runs once, with the effect of its dry run, if and only if its round was committed.
+	// StepsAtomic: a partition's step takes effect if and only if its round was committed. It takes effect once, and has the same
+	// result as its dry run.
 	//
 	// A Decide commits only steps that their partitions hold. A committed step takes effect exactly once, with the same effect
 	// as its dry run. No other step changes a key, except that locking may remove expired data.
@@ -138,9 +148,10 @@ const (
 	//
 	// The coordinator returns results, even those of reads, only with the stamp of a committed Decide.
 	ResultsDecided = "results-follow-decisions"
-	// RoundStampsAscend: a Decide is stamped above its steps, and below their real runs.
+	// RoundStampsAscend: the timestamp of a round's decision is later than the locking of its steps, and earlier than their execution.
 	RoundStampsAscend = "round-stamps-ascend"
-	// LocksReleased: no lock survives healing, or the election after a coordinator crash by two seconds.
+	// LocksReleased: no lock remains after healing. After a coordinator crash, its locks are released within two seconds of the
+	// election.
 	//
 	// A healed cluster keeps no lock. The locks of a crashed coordinator are released within two seconds after the partitions
 	// have leaders again.
@@ -149,7 +160,7 @@ const (
 	//
 	// Many slow calls do not share a round, and failing commands do not cost an attempt each.
 	LockWaitsShort = "lock-waits-are-short"
-	// FailuresContained: a partition without a majority does not block calls that avoid it.
+	// FailuresContained: a partition without a majority does not block calls that use only other partitions.
 	//
 	// While a partition other than 0 has no majority, calls that avoid it take at most two seconds, even if they share keys with
 	// a call that needs it.
@@ -158,19 +169,19 @@ const (
 
 // Changing the partition count.
 const (
-	// OneOwner: all partitions commit each layout together.
+	// OneOwner: every key belongs to exactly one partition, because all partitions commit each reassignment of keys together.
 	//
 	// Every key has exactly one owner. All partitions commit each layout together, and run commands only on the keys that it
 	// gives them. After a move, each key is in its new partition and in no other.
 	OneOwner = "keys-have-one-owner"
-	// KeysIntact: a move keeps the value, the deadlines and the version of each key, and adds no key.
+	// KeysIntact: moving keys to another partition preserves their values, expiry times and versions, and creates no key.
 	//
 	// A version may rise in a database that was swapped.
 	KeysIntact = "moved-keys-are-intact"
 	// CountKept: the controller lowers the partition count only after an operator has left no more nodes than replicas.
 	CountKept = "partition-count-is-kept"
-	// ResizesEnd: after healing, the cluster reaches the partition count that was last requested, or an automatic count that
-	// is right for its nodes, also while clients write keys in rising order.
+	// ResizesEnd: after healing, the cluster reaches the partition count that was last requested, or the right automatic count for its
+	// nodes. This also holds while clients write keys in ascending order.
 	//
 	// Within the time of [MovesEnd], the map and the logs have the partition count that was last requested, or an automatic
 	// count that is right for the nodes.
@@ -194,13 +205,13 @@ const (
 	ExpiredStayAbsent = "expired-keys-stay-absent"
 	// ExpiredFieldsStayAbsent: no command finds a hash field that has expired, even if it is still stored.
 	ExpiredFieldsStayAbsent = "expired-fields-stay-absent"
-	// MajorityTime: if clocks differ by minutes, keys expire by the time of the majority.
+	// MajorityTime: if wall clocks differ by minutes, keys expire by the clocks of the majority.
 	MajorityTime = "the-majority-keeps-time"
-	// StampsAscend: timestamps increase along a log.
+	// StampsAscend: each log entry has a later timestamp than the previous entry.
 	//
 	// Stamps strictly increase along a log, and increase by more than a second at a new leader's first entry.
 	StampsAscend = "stamps-ascend"
-	// StampsKeepTime: a single clock jump does not shift the timestamps.
+	// StampsKeepTime: a jump of one node's wall clock does not shift the timestamps of log entries.
 	//
 	// When a wall clock jumps, stamps do not follow it for at least a minute.
 	StampsKeepTime = "stamps-keep-time"
@@ -233,13 +244,15 @@ const (
 
 // Pub/sub and client tracking.
 const (
-	// MessagesCommitted: a subscriber receives only messages of committed commands that were not undone, on their channels.
+	// MessagesCommitted: a subscriber receives only messages on its channels, and only from commands that were committed and not
+	// undone.
 	MessagesCommitted = "messages-were-committed"
-	// MessagesGapless: a subscriber receives each later message exactly once, unless it is disconnected first.
+	// MessagesGapless: a subscriber receives every message that was published after it subscribed exactly once, unless it is
+	// disconnected first.
 	//
 	// A subscriber receives each partition's later messages once, in order and without a gap, and none outside its subscription.
 	MessagesGapless = "messages-have-no-gaps"
-	// MessagesOrdered: messages arrive in the documented order.
+	// MessagesOrdered: the messages of commands that share a key or a connection arrive in the order of those commands.
 	//
 	// A subscriber receives the messages of commands that share a key or a connection in the order in which the commands took
 	// effect, whichever partitions the messages pass through.
@@ -247,17 +260,19 @@ const (
 	// AnnouncedWritesVisible: after a node has delivered a message or an invalidation, its session reads see the writes that
 	// came before it.
 	AnnouncedWritesVisible = "announced-writes-are-visible"
-	// ScriptTimeRises: while the clocks roughly agree, TIME rises from each script to the next that uses one of its keys.
+	// ScriptTimeRises: while the clocks roughly agree, a script gets a later result from TIME than every earlier script that shares a
+	// key with it.
 	ScriptTimeRises = "script-time-rises"
-	// SubscribersCatchUp: after healing, every subscriber has received all its messages or was closed.
+	// SubscribersCatchUp: after healing, every subscriber has received all its messages or has been disconnected.
 	SubscribersCatchUp = "subscribers-catch-up"
-	// SubscribersStay: no subscriber is refused or closed without a fault, nor because of one leader change.
+	// SubscribersStay: a subscriber is refused or disconnected only after a fault, and a single leader change does not disconnect it.
 	SubscribersStay = "subscribers-stay"
 	// ReceiversCounted: PUBLISH and PUBSUB never count too many subscribers, and without faults they count all.
 	//
 	// PUBLISH never reports more receivers than there were, and without faults it reports all, promptly.
 	ReceiversCounted = "receivers-are-counted"
-	// ChannelsIsolated: a Go client receives only its channels, and delays no others.
+	// ChannelsIsolated: a Go client receives only the messages of its own channels, and does not delay the publishers of other
+	// channels.
 	ChannelsIsolated = "channels-are-isolated"
 	// KeyEventsInOrder: a subscriber of keyspace notifications receives each key's committed events once, in order and without a
 	// gap.
@@ -334,7 +349,7 @@ const (
 	LeaversHandOver = "leavers-hand-over"
 	// LeadersStay: in a run without faults or adverse conditions, each partition keeps its first leader.
 	LeadersStay = "leaders-stay"
-	// LeadersWork: a leader does not report overload while nothing is in progress.
+	// LeadersWork: a leader does not keep reporting overload while its group makes no progress.
 	//
 	// A leader does not refuse commands as overloaded for five election timeouts while no replica acknowledges anything new.
 	// One snapshot on a node whose replica waits for disk space counts as progress too. So does each slice of a long entry that
@@ -364,13 +379,14 @@ const (
 	StateEquality = "replicas-agree"
 	// DivergedStop: a replica whose state differs from the majority's stops within 256 entries, and no other replica stops.
 	DivergedStop = "diverged-replicas-stop"
-	// SoundNotAccused: only a damaged replica is quarantined, even if its copies are a majority.
+	// SoundNotAccused: an intact replica is never quarantined, even if a majority of the replicas have copied the same damage.
 	SoundNotAccused = "sound-replicas-stay"
-	// DamageContained: damaged memory is found before a move drops a sound replica, and an operator can have the damaged replicas rebuilt.
+	// DamageContained: damage to a replica's memory is found before a move drops an intact replica, and an operator can have the
+	// damaged replicas rebuilt.
 	//
 	// A damaged replica must be quarantined, unless a replica has fetched a snapshot since all were found equal.
 	DamageContained = "damage-is-contained"
-	// PanicsContained: a panic in a store stops only its partition, and loses nothing.
+	// PanicsContained: a panic in a partition's state machine stops only that partition, and loses no data.
 	PanicsContained = "panics-are-contained"
 	// DecidedStays: a committed entry on a disk is never overwritten.
 	DecidedStays = "decided-entries-stay"
@@ -392,9 +408,9 @@ const (
 	// A replica applies at most sizes.turn bytes per turn, unless they are a single entry, because it sends no heartbeats during
 	// a turn.
 	TurnsShort = "turns-are-short"
-	// BackgroundBounded: no log entry expires, redelivers, evicts or moves more than its limit.
+	// BackgroundBounded: no single log entry expires, redelivers, evicts or moves more data than the limit for one entry.
 	BackgroundBounded = "background-work-is-bounded"
-	// HeavyWritesTakeTurns: a node applies one heavy write at a time.
+	// HeavyWritesTakeTurns: a node applies only one write that needs much working memory at a time.
 	HeavyWritesTakeTurns = "heavy-writes-take-turns"
 	// FloodsEnd: messages do not multiply without limit.
 	//
@@ -425,8 +441,8 @@ const (
 	// A replica applies an entry only if that same entry is durable on its own disk. The Raft paper requires this only of a
 	// majority, but package raft guarantees it for every replica.
 	DurableApplied = "durable-before-applied"
-	// Recovery: synced records and snapshots survive a restart, recover would read the same data, and a node halts only after a
-	// disk fault.
+	// Recovery: synced records and snapshots survive a restart, and the recover subcommand would read the same data. A node halts only
+	// after a disk fault.
 	//
 	// No node halts unless a fault was injected into its disk. Every durable record and every undamaged snapshot is readable,
 	// and a rewritten journal has the same content as its predecessor.
@@ -436,7 +452,7 @@ const (
 	// After a crash it recovers every log and file that it reported as durable, no record that was never appended, and nothing
 	// that was removed. Removed data occupies no space, nor do temporary files after a crash.
 	RealFiles = "real-files"
-	// DiskLimited: a node warns before its disk fills, then rejects new data in every form until space is freed.
+	// DiskLimited: a node warns before its disk fills, and then rejects every command that adds data until space is freed.
 	//
 	// A node whose volume fills up warns before it rejects new data. Its log never waits for space that its own data occupies.
 	// It can restart, serves reads and deletions, and accepts new data again when space is free.
@@ -450,8 +466,8 @@ const (
 	// A healed partition that is filled to sizes.memory soon rejects writes that add data. It still accepts deletions, and then
 	// accepts new data again. A single write above the limit is refused, and evicts nothing.
 	MemoryLimited = "memory-is-limited"
-	// EvictionsPermitted: a key is evicted only if the setting at that moment covers it, no round has locked it, and it has not
-	// been written since the leader chose it.
+	// EvictionsPermitted: a key is evicted only if the current eviction setting allows it, the key is not locked, and it has not been
+	// written since the leader chose it.
 	//
 	// After healing, all partitions have the last setting.
 	EvictionsPermitted = "evictions-are-permitted"
@@ -495,7 +511,8 @@ const (
 const (
 	// SentOnce: over links without loss, a burst or a catch-up sends at most 1.3 times its data.
 	SentOnce = "data-is-sent-once"
-	// CatchUpsEnd: a catch-up under writes takes at most 1.5 copies if its backlog fits. Stalled followers keep no backlog.
+	// CatchUpsEnd: a follower that catches up during writes receives at most 1.5 times the data, if the leader can keep the log
+	// entries that it misses. A leader keeps no such entries for a stalled follower.
 	CatchUpsEnd = "catch-ups-end"
 	// LinksUsed: a burst or a catch-up takes at most 1.5 times as long as the bandwidth of its links requires, plus two seconds.
 	LinksUsed = "links-are-used"
@@ -518,12 +535,12 @@ const (
 	// An archive restores every moment that it lists, as the state of all partitions at that timestamp, and keeps listing it for
 	// as long as it should.
 	ArchivesRestore = "archives-restore"
-	// ArchivesContinue: an archive survives all faults and catches up.
+	// ArchivesContinue: continuous archiving survives all faults, and catches up afterwards.
 	//
 	// Only removed entries leave a gap in it.
 	ArchivesContinue = "archives-continue"
-	// ArchivesSurviveOutages: while the nodes have space, an outage of the archive's follower leaves no gap, although every
-	// replica takes several snapshots.
+	// ArchivesSurviveOutages: while the nodes have disk space, an outage of the process that writes the archive leaves no gap, even if
+	// every replica takes several snapshots meanwhile.
 	//
 	// While the nodes have space, they keep the entries for a known archive whose follower is down.
 	ArchivesSurviveOutages = "archives-survive-outages"
@@ -574,7 +591,7 @@ const (
 
 // Cluster management.
 const (
-	// OneMap: each epoch has exactly one cluster map.
+	// OneMap: each version number (epoch) belongs to exactly one cluster map.
 	//
 	// From the second epoch on, every map that a node uses is the map that the directory group committed for that epoch. Each
 	// change of the map increments the epoch.
@@ -612,20 +629,20 @@ const (
 	//
 	// The controller reports the moves that are waiting for memory.
 	MovesFit = "moves-fit-in-memory"
-	// MovesLeaveRoom: automatic moves leave headroom for writes.
+	// MovesLeaveRoom: automatic moves leave free memory and disk space for writes on their destination.
 	//
 	// A move that nobody has requested fills at most 90% of its destination's memory limit and disk space, and healing at most 85%.
 	// It may go further if it relieves a node that lacks room, or if its partition has no room for writes anyway.
 	MovesLeaveRoom = "moves-leave-room"
-	// BalanceSafe: exceptions preserve failure tolerance.
+	// BalanceSafe: balancing never reduces the number of failures that the cluster tolerates.
 	//
-	// They keep the number of replicas and their spread over the zones, also while replicas move.
+	// Exceptions to the ring keep the number of replicas and their spread over the zones, also while replicas move.
 	BalanceSafe = "balance-is-safe"
-	// BalanceRests: nothing moves needlessly.
+	// BalanceRests: balancing moves no replica or leader without need.
 	//
 	// Even, light and shifting loads and caches move nothing, a steady load settles, and an operator's choices stay in force.
 	BalanceRests = "balance-rests"
-	// BalanceRelieves: filling and busy nodes are relieved.
+	// BalanceRelieves: balancing moves replicas away from nodes that are filling up, and leaders away from busy nodes.
 	//
 	// In a healed cluster, no single move of a replica or a leader remains that would clearly help the fullest or busiest node.
 	BalanceRelieves = "balance-relieves"
@@ -666,7 +683,7 @@ const (
 	// and its request for them went unanswered. It never reverts to older users, and in a healed cluster it has the newest
 	// users.
 	UsersCurrent = "users-are-current"
-	// UsersPrivate: maps for clients never carry the users, which contain password hashes.
+	// UsersPrivate: the cluster map that clients receive never includes the users, whose records contain password hashes.
 	//
 	// The users are included only in the maps that are sent to the root actors of nodes.
 	UsersPrivate = "users-stay-private"
@@ -679,7 +696,7 @@ const (
 	// That also holds beside a denied call in the same batch. In a healed cluster, each user can write to every partition, whatever
 	// the clocks have shown.
 	UsersServed = "users-are-served"
-	// ForgeriesFail: forged requests achieve nothing.
+	// ForgeriesFail: a user cannot read or change anything with requests that the Go client would never send.
 	//
 	// A user changes and learns nothing by sending fields, operations or messages that the Go client never sends.
 	ForgeriesFail = "forgeries-fail"
@@ -717,7 +734,8 @@ const (
 	// each feature of the workload. After that, no call fails or waits as long as an election takes. If the plan makes calls
 	// slow, the limit for a wait remains 10 s.
 	Availability = "availability"
-	// MinorityContained: after 30 seconds, a faulty minority stops no more writes than a dead one.
+	// MinorityContained: after 30 seconds, a minority of nodes with faulty disks or links blocks no more writes than if those nodes
+	// were down.
 	//
 	// Once the disks or links of some servers have been faulty for 30 s, every kind of write succeeds in each partition whose
 	// other replicas are a majority and have capacity. A replica that was at its memory limit within the last 5 s has none.
@@ -726,16 +744,17 @@ const (
 
 // After healing.
 const (
-	// Progress: every partition accepts writes, also while a minority is absent.
+	// Progress: every partition accepts writes, even while a minority of the nodes has lasting faults.
 	//
 	// Operations end by their deadlines, and a healed cluster accepts writes in every partition. This also holds while a
-	// minority of the servers is absent, or while the directory group has no majority.
+	// minority of the servers is absent, or while the directory group has no majority. A quarter of the elastic runs test
+	// the latter, with a write to a partition that keeps its majority.
 	Progress = "progress"
 	// Convergence: every replica applies all committed entries.
 	//
 	// In a healed cluster every member applies everything that is committed, unless its disk was wiped.
 	Convergence = "convergence"
-	// TermsAtRest: elections stop.
+	// TermsAtRest: no more elections take place.
 	//
 	// Soon after a cluster has converged, 3 s pass without a new term.
 	TermsAtRest = "terms-at-rest"
@@ -753,11 +772,11 @@ const (
 	//
 	// A client that an overloaded leader has throttled widens its window again with every reply.
 	ClientsRest = "clients-rest-too"
-	// LogsCompacted: an idle replica keeps at most sizes.trailing of its log before its snapshot.
+	// LogsCompacted: an idle replica keeps at most sizes.trailing bytes of the log entries that its snapshot covers.
 	//
 	// The log after the snapshot is shorter than the threshold for the next snapshot.
 	LogsCompacted = "logs-are-compacted"
-	// JournalsCompacted: an idle journal has grown by less than the threshold for rewriting it.
+	// JournalsCompacted: an idle node's journal has grown by less than the threshold for its next compaction.
 	//
 	// The entries that no snapshot covers fill at most a few generations.
 	JournalsCompacted = "journals-are-compacted"
@@ -786,11 +805,11 @@ const (
 	// When all moves are done, each partition has as many living owners as the replication factor, the directory group follows
 	// its placement setting, and no node holds much more than its fair share.
 	PlacedWell = "replicas-are-spread"
-	// LeadersSpread: each of several partitions is led by its preferred node.
+	// LeadersSpread: in a cluster with several partitions, each partition is led by its preferred node.
 	//
 	// Within the time of [MovesEnd], each of several partitions is led by the first of its owners that is not avoided.
 	LeadersSpread = "leaders-spread"
-	// LeadersPlaced: the only partition is led by the Sentinel master.
+	// LeadersPlaced: in a cluster with one partition, the Sentinel master leads that partition.
 	//
 	// Avoided nodes and nodes with a slow disk hand over both roles if another node can take them, and no role moves without
 	// such a reason.

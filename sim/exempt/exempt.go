@@ -1,5 +1,6 @@
 // Package exempt is the table of everything that the two test campaigns excuse or skip. simulator.go has the rows of
-// 'understudy sim run', and frontend.go has the rows of the Redis clients. 'make manual' copies both to docs/reference/checks.md.
+// 'understudy sim run', and frontend.go has the rows of the Redis clients. 'make manual' lists their names and checks in
+// docs/reference/checks.md, which refers to those two files for the reasons.
 //
 // An exemption is no wider than its proof, and ends when its cause ends. It never excuses a lost write, a doubled write or a
 // stale read, except under a fault that docs/start/guarantees.md excludes. What a check requires by definition is no exemption.

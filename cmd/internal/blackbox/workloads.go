@@ -54,7 +54,7 @@ var (
 	spaceForApps   = need{"no volume limit, and lasting faults if there is a memory limit", hasSpaceForApplications, exempt.ScarcitySkip}
 )
 
-// workloads lists every workload, in the order of README.md.
+// workloads lists every workload.
 var workloads = []workloadKind{
 	{name: "appends", run: appends.Run, allowsKeyOrder: true},
 	{name: "twins", run: twins.Run},

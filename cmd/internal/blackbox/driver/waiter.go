@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// WaitsEnd requires that a wait ends at an element, a timeout, CLIENT UNBLOCK or a closed connection, and only then.
+// WaitsEnd requires that a blocking command ends when an element arrives, at its timeout, at CLIENT UNBLOCK or when its connection
+// closes, and only then.
 const WaitsEnd = "waits-end"
 
 // A Waiter is a client that sends blocking commands. Another goroutine observes and ends them through a second

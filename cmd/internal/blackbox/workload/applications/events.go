@@ -14,10 +14,10 @@ import (
 
 // The checks of the Sentinel port. The rules are in docs/use/sentinel.md.
 const (
-	// EventsConsistent requires that a subscriber of the Sentinel port receives only events, and that these lead from each
-	// master that its node names to the next.
+	// EventsConsistent requires that a subscriber of the Sentinel port receives only Sentinel events, and that these announce every
+	// change of the master that its node reports.
 	EventsConsistent = "sentinel-events-consistent"
-	// SentinelsLeft requires that a node that is cut off keeps no subscriber at its Sentinel port.
+	// SentinelsLeft requires that a node that is cut off disconnects the subscribers of its Sentinel port.
 	SentinelsLeft = "cut-off-sentinels-left"
 )
 

@@ -13,7 +13,8 @@ import (
 
 // The checks of the backup workload. The rules are in the section "What a backup holds" of docs/operate/backup.md.
 const (
-	// BankBalances requires that audits find the same totals, and that the ledger explains the final balances.
+	// BankBalances requires that transfers between accounts preserve the total, and that the recorded transfers explain the final
+	// balances.
 	BankBalances = "bank-balances"
 	// BackupsAreCuts requires that a backup is a valid file of one consistent state, with all earlier acknowledged writes.
 	BackupsAreCuts = "backups-are-cuts"

@@ -11,7 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// DrainsComplete requires that a script removes a whole queue, and that a script which only deletes its own keys is undone.
+// DrainsComplete requires that a script can delete a whole long queue within its step limit, and that a script which exceeds the
+// limit by creating and deleting keys is undone.
 const DrainsComplete = "drains-complete"
 
 const jobs = 64

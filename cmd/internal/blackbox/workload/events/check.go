@@ -11,8 +11,8 @@ import (
 
 // The checks of keyspace notifications. The rules are in docs/use/pubsub.md.
 const (
-	// EventsExact requires that a key gets only the events of its committed changes that the setting selects, each once
-	// and in order.
+	// EventsExact requires that keyspace notifications report only committed changes of the configured event classes, each once and in
+	// order.
 	EventsExact = "events-exact"
 	// EventsComplete requires that a subscriber misses no event unless it is disconnected.
 	EventsComplete = "events-complete"

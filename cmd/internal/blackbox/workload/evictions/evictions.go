@@ -11,7 +11,7 @@ import (
 
 // The names of the checks.
 const (
-	// OnlyCacheIsEvicted requires that a key without a TTL stays, and that an evicted key never returns.
+	// OnlyCacheIsEvicted requires that a volatile eviction policy evicts no key without a TTL, and that an evicted key never returns.
 	OnlyCacheIsEvicted = "only-the-cache-is-evicted"
 	// CacheMakesRoom requires that a healed cluster refuses no write while it can evict keys.
 	CacheMakesRoom = "the-cache-makes-room"

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// LibrariesLinearizable requires that calls and changes of libraries fit one order.
+// LibrariesLinearizable requires that function calls and changes of function libraries are linearizable.
 const LibrariesLinearizable = "libraries-linearizable"
 
 const libraries = 2

@@ -14,7 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// CallsForgetVariables requires that no library variable survives a call.
+// CallsForgetVariables requires that a function library's variables keep no changes from one call to the next.
 const CallsForgetVariables = "calls-forget-variables"
 
 // functions is the state of the workload.

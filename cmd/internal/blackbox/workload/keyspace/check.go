@@ -11,7 +11,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/check"
 )
 
-// KeyspaceLinearizable requires that commands about whole databases fit into one order with the commands on their keys.
+// KeyspaceLinearizable requires that commands on whole databases, such as FLUSHDB, are linearizable together with the commands on
+// their keys.
 const KeyspaceLinearizable = "keyspace-linearizable"
 
 const keyspaceDatabases, keyspaceKeys, keyspaceClients = 3, 5, 3

@@ -15,8 +15,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory is free. Otherwise they delay
-// others only until they are closed. A fast client is never closed (docs/reference/limits.md).
+// LaggardsHarmNobody requires that slow clients delay nobody and stay connected while memory is free. When memory is short, they
+// delay others only until they are disconnected. A fast client is never disconnected (docs/reference/limits.md).
 const LaggardsHarmNobody = "laggards-harm-nobody"
 
 const (

@@ -12,8 +12,9 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// PausedClientsKept requires that a client which pauses for minutes gets all its replies and messages, unless others need its
-// memory. Even then it gets no wrong reply, and no message after a gap. A client that has left takes no job (docs/reference/limits.md).
+// PausedClientsKept requires that a client which pauses for minutes gets all its replies and messages, unless other clients need
+// its memory. It never gets a wrong reply, or a message after a missed message. A client that has disconnected takes no job
+// (docs/reference/limits.md).
 const PausedClientsKept = "paused-clients-kept"
 
 // A pause is what a client has seen when it continues.

@@ -13,8 +13,8 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// EveryPortServes requires that every node of a healed cluster serves on every port. Only one end of a link that is too slow
-// may turn clients away.
+// EveryPortServes requires that every node of a healed cluster serves on every port. If a link is too slow, the node at one of its
+// ends may refuse clients.
 const EveryPortServes = "every-port-serves"
 
 // A port is a kind of port. Its probe returns an error unless the port serves.

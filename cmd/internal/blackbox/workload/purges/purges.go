@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/sim/exempt"
 )
 
-// PurgesExact requires that mass expiry leaves exactly the other keys.
+// PurgesExact requires that exactly the unexpired keys remain after most keys have expired at once.
 const PurgesExact = "purges-exact"
 
 const (

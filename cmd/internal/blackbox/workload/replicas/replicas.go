@@ -1,5 +1,6 @@
 // Package replicas is the workload that runs the transactions of package appends at replica ports. Some appends are
 // announced by a message or an invalidation, to which listeners react with a read. Package session checks the history.
+// If the scenario sets mirrors, a Go client also reads counters through mirrors.
 package replicas
 
 import (

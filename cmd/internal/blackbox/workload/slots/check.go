@@ -21,7 +21,7 @@ import (
 const (
 	// RedirectsCorrect requires that MOVED and CROSSSLOT follow the rules of Redis Cluster.
 	RedirectsCorrect = "redirects-correct"
-	// SlotsCovered requires that every map gives each slot one master.
+	// SlotsCovered requires that every slot map that a node returns gives each slot exactly one master.
 	SlotsCovered = "slots-covered"
 	// SlotsConverge requires that the nodes of a healed cluster agree on the masters and their replicas, and redirect clients
 	// to the masters.

@@ -10,7 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 )
 
-// ShardsAddUp requires that strict mode counts each key and subscriber once.
+// ShardsAddUp requires that in strict cluster mode, the counts of all nodes add up to the true number of keys and subscribers.
 const ShardsAddUp = "shards-add-up"
 
 const countedChannel = "slots:counted"

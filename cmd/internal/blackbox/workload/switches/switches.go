@@ -20,13 +20,13 @@ const Name = "switches"
 
 // The checks.
 const (
-	// FormerMastersFenced requires that no command that was abandoned at a master changes a key after a later master has
-	// answered for that key.
+	// FormerMastersFenced requires that a command which a client abandoned at a former master does not change a key after the new
+	// master has answered for that key.
 	FormerMastersFenced = "former-masters-fenced"
 	// ClosedClientsIgnored requires that a node starts no command of a client that closed its connection while the node
 	// was paused or unreachable.
 	ClosedClientsIgnored = "closed-clients-ignored"
-	// PlannedWorkHarmless requires that planned work doubles no write and loses no job.
+	// PlannedWorkHarmless requires that planned work, such as a graceful restart, applies no write twice and loses no job.
 	PlannedWorkHarmless = "planned-work-harmless"
 	// PlannedPausesShort requires that planned work causes no error reply, and delays no command by more than a second.
 	PlannedPausesShort = "planned-pauses-short"

@@ -18,7 +18,8 @@ import (
 const (
 	// TwinsReplyAlike requires that a command has the same reply however it is sent, and wherever its keys are.
 	TwinsReplyAlike = "twins-reply-alike"
-	// TwinsHoldAlike requires that the same commands leave the same data, and that the data stays.
+	// TwinsHoldAlike requires that the same commands leave the same data however they are sent and wherever their keys are, and that
+	// this data is not lost.
 	TwinsHoldAlike = "twins-hold-alike"
 	// WatchSeesWrites requires that every command that changes a watched key fails the transaction.
 	WatchSeesWrites = "watch-sees-writes"

@@ -22,7 +22,7 @@ const (
 	AppendsOnce = "appends-once"
 	// TransactionsAtomic requires that a transaction sees its own appends, and that others see all or none of them.
 	TransactionsAtomic = "transactions-atomic"
-	// NoCycles requires that the dependencies and the order in real time allow one serial order.
+	// NoCycles requires that the transactions fit into one serial order that respects their dependencies and real time.
 	NoCycles = "no-dependency-cycles"
 )
 

@@ -17,7 +17,8 @@ import (
 
 // The checks of this package.
 const (
-	// Invalidated requires that an outdated entry is invalidated after its reply, unless its connection is closed.
+	// Invalidated requires that a client whose cached value is outdated receives an invalidation after the reply with that value,
+	// unless its connection is closed.
 	Invalidated = "caches-invalidated"
 	// Prompt requires that, without faults, an invalidation is queued before its write is acknowledged.
 	Prompt = "invalidations-prompt"

@@ -17,7 +17,7 @@ import (
 
 // The checks of this package.
 const (
-	// Genuine requires that a message belongs to a command that took effect, and to a confirmed subscription.
+	// Genuine requires that every message comes from a command that took effect, and matches a confirmed subscription.
 	Genuine = "messages-genuine"
 	// Once requires that a subscription receives a message at most once.
 	Once = "messages-once"

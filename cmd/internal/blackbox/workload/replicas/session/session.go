@@ -19,9 +19,10 @@ import (
 const (
 	// Sequential requires that all writes and session reads fit into one order that respects each session.
 	Sequential = "sessions-sequential"
-	// NodeWrites requires that a replica port reads the writes that its node has acknowledged.
+	// NodeWrites requires that a read at a replica port sees the writes that the same node has acknowledged.
 	NodeWrites = "node-writes-read"
-	// AnnouncedWrites requires that a replica port reads the writes before a message or invalidation of its node.
+	// AnnouncedWrites requires that after a node has delivered a message or an invalidation, reads at its replica port see the writes
+	// that came before it.
 	AnnouncedWrites = "announced-writes-read"
 	// Recent requires that, without faults, a replica port misses no write that is older than a second.
 	Recent = "replica-reads-recent"

@@ -21,7 +21,7 @@ const (
 	Granted = "permissions-granted"
 	// DenialsHarmless requires that a command that was denied or refused has no effect.
 	DenialsHarmless = "denials-have-no-effect"
-	// Spread requires that every node of a healed cluster gets the last version of a user.
+	// Spread requires that every node of a healed cluster has the latest version of each user.
 	Spread = "users-spread"
 )
 
