@@ -110,7 +110,7 @@ type Workload struct {
 	// LongKeys is the share of keys whose names exceed 16 KiB.
 	LongKeys float64 `yaml:"longKeys"`
 	// Rising is how fast new keys are written in ascending order, as a share of 2,000 keys per second. It needs an
-	// elastic cluster.
+	// elastic cluster. The writes continue after healing while the partition count changes.
 	Rising float64 `yaml:"rising"`
 	// Evicting is the rate of commands on a cache that overfills the memory limit, as a share of the other commands. The
 	// setting of eviction then changes about once a second.
