@@ -126,19 +126,19 @@ func TestEachAlertIsExplainedAndTested(t *testing.T) {
 	manual, rules := fileText(t, "../../../docs/operate/alerts.md"), alertRules(t)
 	for _, r := range rules {
 		heading, known := map[string]string{"critical": "\n## Critical\n", "warning": "\n## Warning\n"}[r.Labels["severity"]]
-		if !known || r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
-			t.Errorf("%s lacks a severity, a summary or a description", r.Alert)
+		if !known || r.Annotations["summary"] == "" || r.Annotations["description"] == "" || r.Annotations["remedy"] == "" {
+			t.Errorf("%s lacks a severity, a summary, a description or a remedy", r.Alert)
 		}
 		_, part, _ := strings.Cut(manual, heading)
-		if part, _, _ = strings.Cut(part, "\n## "); !strings.Contains(part, "\n### "+r.Alert+"\n") {
-			t.Errorf("docs/operate/alerts.md has no section for %s under its severity", r.Alert)
+		if part, _, _ = strings.Cut(part, "\n## "); !strings.Contains(part, "`"+r.Alert+"`") {
+			t.Errorf("docs/operate/alerts.md does not list %s under its severity", r.Alert)
 		}
 		if !fires[r.Alert] || !silent[r.Alert] {
 			t.Errorf("the rule tests must show %s both firing and not firing", r.Alert)
 		}
 	}
-	if sections := strings.Count(manual, "\n### Understudy"); sections != len(rules) {
-		t.Errorf("docs/operate/alerts.md explains %d alerts, but there are %d", sections, len(rules))
+	if listed := strings.Count(manual, "`Understudy"); listed != len(rules) {
+		t.Errorf("docs/operate/alerts.md lists %d alerts, but there are %d", listed, len(rules))
 	}
 }
 

@@ -17,6 +17,7 @@ tests:
             exp_annotations:
               summary: The last backup is more than 26 hours old.
               description: "The last successful backup of understudy was 1d 3h 0m 0s ago. Check the job that runs `understudy backup`."
+              remedy: "Read the log of the backup job, and take a backup by hand. The cluster does not know whether the file is copied to a safe place, so monitor that separately. See docs/operate/backup.md"
       - {alertname: UnderstudyBackupTooOld, eval_time: 28h20m, exp_alerts: []}
       - {alertname: UnderstudyBackupNeverTaken, eval_time: 25h, exp_alerts: []}
       - alertname: UnderstudyBackupNeverTaken
@@ -26,6 +27,7 @@ tests:
             exp_annotations:
               summary: The cluster has never been backed up.
               description: "new has run for 26 hours without a backup. Schedule `understudy backup`."
+              remedy: "Schedule backups, or delete this rule if the data is disposable. See docs/operate/backup.md"
 
   - name: an upgrade stays unfinished across a restart, and clusters are not compared
     interval: 10m
@@ -42,3 +44,4 @@ tests:
             exp_annotations:
               summary: An upgrade has not been finished.
               description: "understudy has run 2 different versions for a day. Upgrade the remaining nodes."
+              remedy: "Finish the upgrade. See docs/operate/upgrading.md"

@@ -20,6 +20,7 @@ tests:
             exp_annotations:
               summary: Partitions are unavailable.
               description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see the cause."
+              remedy: "Start the missing nodes, or repair the network. This alert also fires if a single node is cut off, because its clients fail too. See docs/operate/troubleshooting.md#no-leader"
       - {alertname: UnderstudyPartitionUnavailable, eval_time: 10m, exp_alerts: []}
       - alertname: UnderstudyPartitionUnavailable
         eval_time: 13m
@@ -28,6 +29,7 @@ tests:
             exp_annotations:
               summary: Partitions are unavailable.
               description: "Reads and writes fail in some partitions of understudy. Run `understudy status` to see the cause."
+              remedy: "Start the missing nodes, or repair the network. This alert also fires if a single node is cut off, because its clients fail too. See docs/operate/troubleshooting.md#no-leader"
 
   - name: a node that stays down fires in any job, and other programs do not
     interval: 1m
@@ -46,10 +48,12 @@ tests:
             exp_annotations:
               summary: A node is down.
               description: "Prometheus cannot scrape a. Start the node, and restart no other node until it is back."
+              remedy: "Start the node. If it is permanently lost, replace it. After you remove a node, remove its scrape target too. See docs/operate/troubleshooting.md#a-node-exits"
           - exp_labels: {severity: warning, job: pods, instance: b}
             exp_annotations:
               summary: A node is down.
               description: "Prometheus cannot scrape b. Start the node, and restart no other node until it is back."
+              remedy: "Start the node. If it is permanently lost, replace it. After you remove a node, remove its scrape target too. See docs/operate/troubleshooting.md#a-node-exits"
 
   - name: a member stays silent for its peers
     interval: 1m
@@ -66,6 +70,7 @@ tests:
             exp_annotations:
               summary: A node is down for some of the other nodes.
               description: "Node 3 of understudy is silent for 2 of its peers. Start it, or repair the network."
+              remedy: "Start the node, or repair the network. Prometheus may lack a scrape target for this member. See docs/operate/troubleshooting.md#connections-fail"
 
   - name: one link flaps, one is silent, and one fails briefly
     interval: 1m
@@ -85,6 +90,7 @@ tests:
             exp_annotations:
               summary: The link between two running nodes is faulty.
               description: "The link between a and node 2 is faulty. `understudy status` names the fault. Stop no node meanwhile."
+              remedy: "Run `understudy status --links`, and repair the link. Until then, the cluster may not tolerate a failure. See docs/operate/troubleshooting.md#faulty-links-and-lagging-nodes"
 
   - name: one node keeps lagging, and another catches up
     interval: 1m
@@ -101,6 +107,7 @@ tests:
             exp_annotations:
               summary: A node is impaired, because it does not keep up with its leaders.
               description: "Node 2 of understudy is lagging. Check its links and its disk, and stop no other node meanwhile."
+              remedy: "Check whether the node's link or disk is too slow for the write load. If another node stopped, writes would wait for this one. See docs/operate/troubleshooting.md#faulty-links-and-lagging-nodes"
 
   - name: a file is deleted, a renewal is rejected, and a CA expires
     interval: 1m
@@ -120,6 +127,7 @@ tests:
             exp_annotations:
               summary: A file was deleted from a data directory.
               description: "a could not restart with all its data. Take a backup now, and find out what deletes the files."
+              remedy: "Take a backup now, and then replace the affected nodes one at a time. See docs/operate/troubleshooting.md#deleted-files"
       - {alertname: UnderstudyCredentialsRejected, eval_time: 1m, exp_alerts: []}
       - alertname: UnderstudyCredentialsRejected
         eval_time: 3m
@@ -128,6 +136,7 @@ tests:
             exp_annotations:
               summary: A node cannot load its certificate, secret or password.
               description: "b keeps its previous credentials, and could not restart. `understudy status` names the file."
+              remedy: "Correct the file before the node restarts. See docs/operate/security.md"
       - {alertname: UnderstudyCAExpiresSoon, eval_time: 4m, exp_alerts: []}
       - alertname: UnderstudyCAExpiresSoon
         eval_time: 6m
@@ -136,6 +145,7 @@ tests:
             exp_annotations:
               summary: The CA of a certificate expires soon.
               description: "The CA of a expires in 1d 0h 0m 0s. Add a new CA everywhere, and then renew the certificates."
+              remedy: "Change the CA. See docs/operate/security.md#certificates"
 
   - name: a node does not become ready
     interval: 1m
@@ -151,6 +161,7 @@ tests:
             exp_annotations:
               summary: A node is not ready, because it is starting or impaired.
               description: "The cluster cannot rely on a. Its path /readyz?verbose gives the reason."
+              remedy: "Read the reason at /readyz?verbose. Do not restart a node that is catching up. See docs/operate/monitoring.md#health-checks"
 
   - name: all metrics disappear
     interval: 1m
@@ -165,6 +176,7 @@ tests:
             exp_annotations:
               summary: No node reports metrics.
               description: "Either all nodes are down or Prometheus no longer scrapes them."
+              remedy: "If the nodes are running, check the scrape configuration, and that --http listens on an address that Prometheus can reach. See docs/operate/monitoring.md#prometheus"
 
   - name: a warning of status lasts
     interval: 1m
@@ -180,6 +192,7 @@ tests:
             exp_annotations:
               summary: The cluster needs attention.
               description: "`understudy status` reports warnings for understudy (2 now). The status page shows them too."
+              remedy: "Run `understudy status`, which names each problem and the next step. See docs/operate/troubleshooting.md"
       - {alertname: UnderstudyStatusWarning, eval_time: 14m, exp_alerts: []}
 
   - name: replicas differ
@@ -196,6 +209,7 @@ tests:
             exp_annotations:
               summary: Replicas hold different data.
               description: "A comparison in understudy has found a difference. Run `understudy compare`."
+              remedy: "Copy the data directories, find out which replicas are right, and rebuild the others. See docs/operate/recovery.md#if-replicas-differ"
 
   - name: a disk is stuck, or a replica stops
     interval: 1m
@@ -212,10 +226,12 @@ tests:
             exp_annotations:
               summary: A node is impaired, because its disk does not respond or a replica has stopped.
               description: "a reports disk_stuck. Read its log and check its disk."
+              remedy: "For disk_stuck, repair the disk or stop the node. For stopped, keep the log and see docs/operate/troubleshooting.md#messages-that-indicate-a-bug"
           - exp_labels: {severity: critical, job: understudy, code: stopped, instance: b}
             exp_annotations:
               summary: A node is impaired, because its disk does not respond or a replica has stopped.
               description: "b reports stopped. Read its log and check its disk."
+              remedy: "For disk_stuck, repair the disk or stop the node. For stopped, keep the log and see docs/operate/troubleshooting.md#messages-that-indicate-a-bug"
 
   - name: a node is full
     interval: 1m
@@ -232,10 +248,12 @@ tests:
             exp_annotations:
               summary: A node is impaired, because its memory or disk is full.
               description: "a reports disk_full, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
+              remedy: "Delete keys, add nodes, or raise the node's memory limit or disk size. See docs/operate/troubleshooting.md#writes-are-rejected"
           - exp_labels: {severity: critical, job: understudy, code: memory_full, instance: b}
             exp_annotations:
               summary: A node is impaired, because its memory or disk is full.
               description: "b reports memory_full, so its partitions cannot grow, or continue without it. Delete keys, or add capacity."
+              remedy: "Delete keys, add nodes, or raise the node's memory limit or disk size. See docs/operate/troubleshooting.md#writes-are-rejected"
 
   - name: a volume fills up, or lacks room for compaction
     interval: 1m
@@ -254,10 +272,12 @@ tests:
             exp_annotations:
               summary: A data volume is nearly full.
               description: "The volume of a has 10% free. Enlarge it, add nodes, or delete keys."
+              remedy: "Free space before the disk is full and writes are rejected. See docs/operate/running.md#full-disk"
           - exp_labels: {severity: warning, job: understudy, instance: b}
             exp_annotations:
               summary: A data volume is nearly full.
               description: "The volume of b has 55% free. Enlarge it, add nodes, or delete keys."
+              remedy: "Free space before the disk is full and writes are rejected. See docs/operate/running.md#full-disk"
 
   - name: data nears its limit, and neither a node without a limit nor a cache fires
     interval: 1m
@@ -278,6 +298,7 @@ tests:
             exp_annotations:
               summary: A node is close to its memory limit.
               description: "The data on a takes 90% of --max-memory. Raise the limit, add nodes, or delete keys."
+              remedy: "Free memory before the limit is reached and writes are rejected. See docs/operate/troubleshooting.md#writes-are-rejected"
 
   - name: data outgrows its share, and garbage may exceed its share
     interval: 1m
@@ -295,6 +316,7 @@ tests:
             exp_annotations:
               summary: A node holds more data than its memory budget allows.
               description: "The data on a takes 120% of its share of the budget. Add memory or nodes, or delete keys."
+              remedy: "Heavy load can exhaust the node's memory. Add memory or nodes, or delete keys. Then set --max-memory auto. See docs/operate/running.md#memory-budget"
 
   - name: a process nears the memory of its machine with too high a budget, and another stays within its budget
     interval: 1m
@@ -314,6 +336,7 @@ tests:
             exp_annotations:
               summary: A node is close to running out of memory.
               description: "a uses 90% of the memory of its machine or container. Add memory or nodes."
+              remedy: "The system may kill the process. Follow the memory notes of `understudy status`, and check that --memory-budget is not too high. See docs/operate/troubleshooting.md#memory-notes"
 
   - name: one disk syncs slowly, one is fast and one is idle
     interval: 1m
@@ -336,6 +359,7 @@ tests:
             exp_annotations:
               summary: A disk syncs slowly.
               description: "The 99th percentile of journal syncs on a is 406.5ms. Check the disk and its other users."
+              remedy: "Writes wait for these syncs. Look for other processes on the same disk, an exhausted I/O quota or a failing disk. Use a local SSD if you can."
 
   - name: lasting overload fires, and one burst does not
     interval: 1m
@@ -352,6 +376,7 @@ tests:
             exp_annotations:
               summary: A node refuses commands because of load.
               description: "a answers OVERLOADED 2 times a second. Reduce the load, or add nodes."
+              remedy: "The error text names the exhausted resource. Reduce the number or size of concurrent commands, or add nodes. Check for slow syncs too. See docs/operate/slow-commands.md"
 
   - name: a single unknown outcome fires for ten minutes
     interval: 1m
@@ -367,6 +392,7 @@ tests:
             exp_annotations:
               summary: Clients were told that a write may or may not have happened.
               description: "a has answered UNKNOWN in the last 10 minutes. Find the cause, and check the affected writes."
+              remedy: "Look for a lost majority, a slow disk, overload or wrong clocks at that time. Then check whether the application repeated or dropped the affected writes. See docs/start/guarantees.md#what-errors-mean"
       - {alertname: UnderstudyUnknownOutcomes, eval_time: 17m, exp_alerts: []}
 
   - name: locks are not released
@@ -383,6 +409,7 @@ tests:
             exp_annotations:
               summary: Keys stay locked.
               description: "Keys on a have been locked for 1m 30s. `understudy status` gives the cause."
+              remedy: "Remove the cause that `understudy status` names. See docs/operate/troubleshooting.md#keys-stay-locked"
 
   - name: certificates expire in 15 days, 13 days and one day
     interval: 1m
@@ -399,10 +426,12 @@ tests:
             exp_annotations:
               summary: A certificate expires within 14 days.
               description: "Renew node.pem on b. The node reloads it without a restart."
+              remedy: "Replace the certificate files. If your certificates live for less than a month, lower the thresholds of both certificate alerts. See docs/operate/security.md#certificates"
           - exp_labels: {severity: warning, job: understudy, instance: c, file: node.pem}
             exp_annotations:
               summary: A certificate expires within 14 days.
               description: "Renew node.pem on c. The node reloads it without a restart."
+              remedy: "Replace the certificate files. If your certificates live for less than a month, lower the thresholds of both certificate alerts. See docs/operate/security.md#certificates"
       - {alertname: UnderstudyCertificateExpiresNow, eval_time: 4m, exp_alerts: []}
       - alertname: UnderstudyCertificateExpiresNow
         eval_time: 6m
@@ -411,6 +440,7 @@ tests:
             exp_annotations:
               summary: A certificate expires within two days, or has expired.
               description: "Renew node.pem on c now. Nodes and clients refuse an expired certificate."
+              remedy: "Replace the certificate files now. See docs/operate/security.md#certificates"
 
   - name: an archive stops and resumes, and a current, forgotten or absent archive does not fire
     interval: 1m
@@ -429,6 +459,7 @@ tests:
             exp_annotations:
               summary: The archive is more than 5 minutes old.
               description: "The archive of understudy is 8m 0s old. Check the service that runs `understudy archive follow`."
+              remedy: "Read the log of `understudy archive follow`. It may have a full disk, or be unable to reach a partition or the directory group's leader. If you have stopped archiving on purpose, run `understudy archive forget`."
       - {alertname: UnderstudyArchiveTooOld, eval_time: 12m, exp_alerts: []}
 
   - name: each new gap of the archive fires for an hour, and an old gap does not
@@ -445,4 +476,5 @@ tests:
             exp_annotations:
               summary: The archive has a new gap.
               description: "A period of understudy cannot be restored. `understudy archive list` shows the period and the cause."
+              remedy: "The follower takes a new base by itself. If a file is missing, copy it back from object storage. If the follower was down, compare that time with the covered outage in `understudy status --all`. See docs/operate/archive.md#outages-and-gaps"
       - {alertname: UnderstudyArchiveGap, eval_time: 70m, exp_alerts: []}
