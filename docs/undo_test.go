@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// The commands of undo.md bring back a flushed key, and print what the page shows.
+// The commands of archive.md bring back a flushed key, and print what the page shows.
 func TestUndoingAMistake(t *testing.T) {
 	if testing.Short() {
 		t.Skip("short: builds the binary and starts a cluster")

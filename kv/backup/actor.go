@@ -1,11 +1,3 @@
-// Package backup takes one consistent cut of a running cluster, and writes it as a Redis RDB file.
-//
-// An [Actor] copies the newest snapshot of each partition, and the log that follows it, into a spool. When it has all of
-// them, it chooses a stamp and has every partition close it. [Cut.Replay] then replays one partition at a time up to that
-// stamp. A cluster with one partition needs only a new snapshot, which [Cut.Stream] reads. All of these are deterministic,
-// and also run in the simulator. [Write] wraps them for a real cluster. For an archive, an actor can also keep
-// [Following] the logs.
-// kv/backup/README.md explains why the cut is consistent.
 package backup
 
 import (

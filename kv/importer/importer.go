@@ -1,5 +1,3 @@
-// Package importer loads the data of Redis or Valkey into a cluster: from an RDB file, or from a running server or
-// Redis Cluster, whose writes it then follows. It is the logic of "understudy import"; see docs/operate/import.md.
 package importer
 
 import (

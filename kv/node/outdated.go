@@ -14,6 +14,9 @@ import (
 // An old copy of a data directory may be a majority by itself, and only another node can detect that it is outdated. A
 // supervisor restarts the process, perhaps while that node is unreachable. So the node seals one of these files before
 // it halts. Only the name counts; the content is the reason, for people.
+//
+// Until another node's heartbeat reaches such a node, it serves old data. It loses the writes that it accepts meanwhile, and the
+// changes of users or members that other nodes forward to it. It refuses forwarded data commands.
 const (
 	outdatedFile = "outdated"
 	removedFile  = "removed"
@@ -33,7 +36,7 @@ func CheckUsable(files FileReader, id ring.NodeID) error {
 		return RemovedError(id)
 	case slices.Contains(names, outdatedFile):
 		return fmt.Errorf("node %d: its data directory is an older copy, as another node reported during an earlier run. Start it with the "+
-			"directory that it used most recently, or leave it stopped. See docs/operate/troubleshooting.md", id)
+			"directory that it used most recently, or leave it stopped. See docs/operate/troubleshooting.md#older-copy", id)
 	}
 	return nil
 }

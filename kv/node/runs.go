@@ -268,7 +268,7 @@ func outdatedDirectory(self, other actors.NodeID, b Heartbeat, known runs) error
 	return fmt.Errorf("node %v: its data directory is an older copy: node %v has seen a later run of this node (%016x.%d) than the last "+
 		"run recorded here (%016x.%d). This directory lacks the node's later votes and writes, so using it could lose "+
 		"acknowledged writes. Start the node with the directory that it used most recently, or leave it stopped. See "+
-		"docs/operate/troubleshooting.md",
+		"docs/operate/troubleshooting.md#older-copy",
 		self, other, b.KnownRun, b.KnownRevision, uint64(known.previous()), known.revisions[known.previous()])
 }
 

@@ -12,6 +12,9 @@ import (
 // A panic of the state machine stops its replica, and the node's other replicas continue. The entry is neither rolled back
 // nor skipped, because a binary without the bug would replay it with another result. Nothing is recorded on disk, so each
 // restart tries the entry again.
+//
+// While all replicas of a partition are stopped, its commands fail after five seconds, and SUBSCRIBE takes several seconds. The
+// standalone port and Sentinel failover keep working.
 
 // Panicked reports to a peer's owner that the replica has stopped because of a panic.
 type Panicked struct {

@@ -84,7 +84,8 @@ func (p *Peer) stopForQuarantine(ctx actors.Context) {
 }
 
 func (p *Peer) quarantineReason() string {
-	return fmt.Sprintf("its data after entry %d differs from the majority's, or from a trusted replica's: see docs/operate/recovery.md", p.comparison.entry)
+	return fmt.Sprintf("its data after entry %d differs from the majority's, or from a trusted replica's: "+
+		"see docs/operate/recovery.md#if-replicas-differ", p.comparison.entry)
 }
 
 func (p *Peer) quarantineFile() string {

@@ -3,6 +3,9 @@
 // Each of the three layers that a command passes keeps a [Meter]: the Redis front end, the router and the replica. The
 // metrics, the status page and the notes of the status command all take their reasons from this package, so a new reason
 // needs only its row here, and a call of [Meter.Begin] and [Meter.End].
+//
+// A request can be a batch of commands. A blocking command's wait for data is not counted. The measured latency of a command
+// excludes its waits in the front end before it was received.
 package waits
 
 import "time"

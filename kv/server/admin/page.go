@@ -21,6 +21,8 @@ const (
 )
 
 // handlePage adds the status page, its files and its data to mux.
+// All open pages share one query of the cluster per second, or fewer in a large cluster. The format of /page.json may change in any
+// release, so scripts should use "understudy status --json".
 func handlePage(mux *http.ServeMux, m *Monitor) {
 	for _, f := range []struct{ path, name, contentType string }{
 		{"/{$}", "index.html", "text/html; charset=utf-8"},

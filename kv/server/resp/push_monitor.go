@@ -65,6 +65,7 @@ func (c *conn) stopMonitoring() {
 const maxMonitoredBytes = 256 << 10
 
 // showToMonitors reports a command that the connection has accepted. Like Redis, it omits administrative commands.
+// A transaction's commands are reported when they are queued.
 func (c *conn) showToMonitors(spec *command, args [][]byte) {
 	monitors := c.server.monitors.all()
 	if len(monitors) == 0 || c.port == sentinelPort || spec.categories()&category.Admin != 0 {
@@ -88,6 +89,7 @@ func (s *Server) monitorsScripts() bool {
 }
 
 // showCalls reports the commands that a finished script has called.
+// The list covers only the first 16 KiB of the calls.
 func (l *monitorList) showCalls(script *store.Result) {
 	for db, args := range script.ListedCalls() {
 		line := monitorLine(db, "lua", args)

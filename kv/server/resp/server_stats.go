@@ -12,6 +12,7 @@ import (
 )
 
 // commandStats holds the sections commandstats and errorstats of INFO. It is safe for concurrent use.
+// It does not count the calls inside scripts.
 type commandStats struct {
 	byCommand      []callCounts // by [command.number]
 	expiredAtReset atomic.Uint64
@@ -112,6 +113,7 @@ func (s *Server) expiredKeys() uint64 {
 }
 
 // infoTotals writes the lines of the section stats that come from [commandStats].
+// The field expired_keys counts in all replicas of the node. A replica counts from zero again when it is loaded from a snapshot.
 func infoTotals(b *strings.Builder, c *conn) {
 	s, expired := &c.server.stats, c.server.expiredKeys()
 	fmt.Fprintf(b, "expired_keys:%d\r\n", expired-min(expired, s.expiredAtReset.Load()))

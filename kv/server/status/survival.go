@@ -9,6 +9,8 @@ import (
 )
 
 // Survival predicts the effect of one more failure. It assumes that the present failures last.
+// It applies to the present placement, which balancing may change. In a nearly full cluster, balancing may also find capacity that
+// the prediction has missed.
 type Survival struct {
 	// ToleratedNodes is how many nodes may fail together, whichever they are.
 	ToleratedNodes int `json:"toleratedNodes"`

@@ -279,7 +279,8 @@ func comparisonError(results []comparedPartition) error {
 	}
 	switch {
 	case len(differing) > 0:
-		return fmt.Errorf("the replicas of %s hold different data: see docs/operate/recovery.md", status.GroupNames(differing))
+		return fmt.Errorf("the replicas of %s hold different data: see docs/operate/recovery.md#if-replicas-differ",
+			status.GroupNames(differing))
 	case len(unfinished) > 0:
 		cause := fmt.Errorf("not all replicas of %s were compared: %s", status.GroupNames(unfinished), advice)
 		return &cli.ExitError{Code: cli.ExitInconclusive, Cause: cause}

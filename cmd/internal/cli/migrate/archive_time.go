@@ -14,6 +14,7 @@ import (
 )
 
 // A period is the value of a flag that takes a duration, which may also be in days, weeks, months or years.
+// The units are s, m for minutes, h, d, w, M for 30 days and y for 365 days.
 type period time.Duration
 
 func (p *period) Type() string { return "period" }
@@ -40,6 +41,8 @@ func (p *period) Set(text string) error {
 var errUnknownMoment = errors.New("this is not a time; use a form such as '2026-03-14 15:09', '10m ago' or latest")
 
 // parseMoment reads the value of --at, except for "latest" and "now". A time without a zone is in the location of now.
+// Besides the forms in the help text, it accepts a Unix time, the basic form of ISO 8601, and the name of a zone, as in "15:09
+// Europe/Berlin". It refuses a time that could mean two moments, such as 03/04/2026.
 func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	text = strings.Join(strings.Fields(text), " ") // also replaces the no-break spaces of copied times
 	for _, s := range spellings {

@@ -7,6 +7,7 @@
 // Replicas call [AppendPayload] and [ReadPayload] while they apply the log. The bytes that AppendPayload writes, the
 // payloads that ReadPayload accepts, and what both charge to a [Meter] are therefore part of the log format. Changing
 // any of them needs a new feature level.
+// A stream's consumer is written with its last seen time only, so that time becomes its last active time.
 package rdb
 
 import "github.com/understudy-kv/understudy/kv/collection"
