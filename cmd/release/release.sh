@@ -4,8 +4,10 @@
 #
 #   release.sh DIRECTORY [OS/ARCH...]
 #
-# VERSION overrides the version, and SOURCE_DATE_EPOCH the time of all files. Both come from the commit by default, so
-# the same commit and Go version give the same bytes.
+# VERSION overrides the version, which is in the file cmd/internal/cli/VERSION. Package managers upgrade only to a higher
+# version, so give a build between two releases its own, such as 1.2.3+build.2. MAINTAINER sets the name and address in
+# the packages. SOURCE_DATE_EPOCH overrides the time of all files, which is the commit's time, so the same commit and Go
+# version give the same bytes. Nothing is signed.
 set -euo pipefail
 umask 022
 export LC_ALL=C TZ=UTC CGO_ENABLED=0
@@ -13,19 +15,6 @@ export LC_ALL=C TZ=UTC CGO_ENABLED=0
 fail() {
 	echo "release: $*" >&2
 	exit 1
-}
-
-# commit_version prints 1.2.3 at the tag v1.2.3. Any other commit adds its time and hash to the last tag, or to 0.0.0,
-# so that package managers see a later commit as an upgrade.
-commit_version() {
-	local tag changes
-	tag=$(git describe --tags --abbrev=0 --match 'v[0-9]*' 2>/dev/null) || tag=
-	changes=$(git status --porcelain)
-	if [[ -n $tag && -z $changes && $(git rev-parse "$tag^{commit}") == "$(git rev-parse HEAD)" ]]; then
-		echo "$tag"
-	else
-		echo "${tag:-0.0.0}+$(git log -1 --abbrev=8 --date=format-local:%Y%m%d%H%M%S --format=%cd.%h)${changes:+.modified}"
-	fi
 }
 
 # notices prints the licenses of the code that is linked into the binary for the current GOOS and GOARCH.
@@ -63,7 +52,8 @@ stage_shared() {
 build_target() {
 	local name=understudy_${VERSION}_${GOOS}_$GOARCH entry format
 	cp -R "$work/shared" "$work/$name"
-	"$go" build -trimpath -buildvcs=false -ldflags "-s -w -X main.releaseVersion=$VERSION" -o "$work/$name" ./cmd/understudy
+	"$go" build -trimpath -buildvcs=false -ldflags "-s -w -X main.releaseVersion=$VERSION -X main.releaseCommit=$commit" \
+		-o "$work/$name" ./cmd/understudy
 	notices >"$work/$name/THIRD-PARTY-NOTICES"
 	chmod -R u=rwX,go=rX "$work/$name"
 	"$tar" -C "$work" --format=ustar --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -cf - "$name" |
@@ -91,10 +81,13 @@ done
 tar=$(command -v gtar || command -v tar)
 [[ $("$tar" --version) == *'GNU tar'* ]] || fail "GNU tar is needed; on macOS, run 'brew install gnu-tar'"
 
+commit=
 if [[ -e .git ]]; then
-	: "${VERSION:=$(commit_version)}" "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct)}"
+	changes=$(git --no-optional-locks status --porcelain)
+	commit=$(git rev-parse --short=12 HEAD)${changes:++changes}
+	: "${SOURCE_DATE_EPOCH:=$(git log -1 --format=%ct)}"
 fi
-[[ -n ${VERSION:-} ]] || fail "this is not a Git checkout, so give the version, as in 'make release VERSION=1.2.3'"
+: "${VERSION:=$(<cmd/internal/cli/VERSION)}"
 export VERSION=${VERSION#v} SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(date +%s)}
 export MAINTAINER=${MAINTAINER:-Understudy maintainers <maintainers@understudy.invalid>}
 [[ $VERSION =~ ^[0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.]+)?(\+[0-9A-Za-z.]+)?$ ]] ||

@@ -8,10 +8,10 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/root"
 )
 
-// releaseVersion is set through the linker by "make release".
-var releaseVersion string
+// These variables are set through the linker by "make release".
+var releaseVersion, releaseCommit string
 
 func main() {
-	cli.ReleaseVersion = releaseVersion
+	cli.ReleaseVersion, cli.ReleaseCommit = releaseVersion, releaseCommit
 	root.Main(newGen())
 }

@@ -1,21 +1,35 @@
 package cli
 
-import "runtime/debug"
+import (
+	"cmp"
+	_ "embed"
+	"runtime/debug"
+	"strings"
+)
 
 // Program is the name under which the binary was started. Commands that are printed for the user to paste begin with it.
 var Program = "understudy"
 
-// ReleaseVersion is the version of a release build. It is empty in other builds.
-var ReleaseVersion string
+// committedVersion is the number of this release. cmd/release/release.sh reads the same file, and a test compares it
+// with the appVersion of the Helm chart.
+//
+//go:embed VERSION
+var committedVersion string
 
-// Version returns the version of the release, or else the commit or module version that the binary was built from.
+// ReleaseVersion and ReleaseCommit describe a build by "make release". They are empty in other builds.
+var ReleaseVersion, ReleaseCommit string
+
+// Version returns the number of the release, such as 1.2.3. It is only shown to people and monitoring: nodes and
+// clients decide what they may send by feature levels.
 func Version() string {
-	if ReleaseVersion != "" {
-		return ReleaseVersion
-	}
+	return cmp.Or(ReleaseVersion, strings.TrimSpace(committedVersion))
+}
+
+// Commit returns the commit that the binary was built from, or "" if the build did not record it.
+func Commit() string {
 	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
+	if ReleaseCommit != "" || !ok {
+		return ReleaseCommit
 	}
 	revision, modified := "", ""
 	for _, s := range info.Settings {
@@ -27,7 +41,7 @@ func Version() string {
 		}
 	}
 	if revision == "" {
-		return info.Main.Version
+		return ""
 	}
 	return revision + modified
 }

@@ -10,27 +10,28 @@ import (
 // levels pins the number of each level, and names the release whose highest level it was.
 var levels = []struct {
 	level, number int
-	release       string
+	release       string // its number
+	commit        string
 }{
-	{First, 1, "fdaae1f"},
-	{Directory, 2, ""},
-	{Types, 3, "1a2c483"},
-	{Large, 4, ""},
-	{Session, 5, ""},
-	{Application, 6, ""},
-	{Keyspace, 7, ""},
-	{Migration, 8, "9bd219c"},
-	{Correction, 9, ""},
-	{Layout, 10, ""},
-	{Standalone, 11, "aff5c41"},
-	{Availability, 12, "b6a3729"},
-	{Fencing, 13, ""},
-	{Memory, 14, ""},
-	{Rules, 15, ""},
-	{Redelivery, 16, ""},
-	{Pacing, 17, "33dee11"},
-	{Fidelity, 18, "75285d0"},
-	{Limits, 19, ""},
+	{First, 1, "0.1", "fdaae1f"},
+	{Directory, 2, "", ""},
+	{Types, 3, "0.2", "1a2c483"},
+	{Large, 4, "", ""},
+	{Session, 5, "", ""},
+	{Application, 6, "", ""},
+	{Keyspace, 7, "", ""},
+	{Migration, 8, "0.3", "9bd219c"},
+	{Correction, 9, "", ""},
+	{Layout, 10, "", ""},
+	{Standalone, 11, "0.4", "aff5c41"},
+	{Availability, 12, "0.5", "b6a3729"},
+	{Fencing, 13, "", ""},
+	{Memory, 14, "", ""},
+	{Rules, 15, "", ""},
+	{Redelivery, 16, "", ""},
+	{Pacing, 17, "0.6", "33dee11"},
+	{Fidelity, 18, "0.7", "75285d0"},
+	{Limits, 19, "", ""},
 }
 
 func TestNumbersNeverChange(t *testing.T) {
@@ -56,14 +57,22 @@ func TestManualListsEveryLevel(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	current, err := os.ReadFile("../../../cmd/internal/cli/VERSION")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var rows []string
 	for _, l := range levels {
-		row := fmt.Sprintf("| %d | |", l.number)
 		switch {
 		case l.release != "":
-			row = fmt.Sprintf("| %d | `%s` |", l.number, l.release)
+			rows = append(rows, fmt.Sprintf("| %d | %s |", l.number, l.release), fmt.Sprintf("| %s | `%s` |", l.release, l.commit))
 		case l.number == Highest:
-			row = fmt.Sprintf("| %d | Current |", l.number)
+			rows = append(rows, fmt.Sprintf("| %d | %s |", l.number, strings.TrimSpace(string(current))))
+		default:
+			rows = append(rows, fmt.Sprintf("| %d | |", l.number))
 		}
+	}
+	for _, row := range rows {
 		if !strings.Contains(string(manual), "\n"+row) {
 			t.Errorf("docs/reference/releases.md has no row that starts with %q", row)
 		}

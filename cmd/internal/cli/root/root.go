@@ -101,5 +101,9 @@ func newVersion() *cobra.Command {
 }
 
 func versionLine() string {
-	return fmt.Sprintf("understudy %s %s %s/%s\n", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	line := fmt.Sprintf("understudy %s %s %s/%s", cli.Version(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	if commit := cli.Commit(); commit != "" {
+		line += " commit " + commit
+	}
+	return line + "\n"
 }
