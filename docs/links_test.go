@@ -85,14 +85,95 @@ func TestDocumentsNameMethodsThatAreThere(t *testing.T) {
 	}
 }
 
-// Comments and messages name documents that are there.
+// Help, errors, alerts, deployment files, scripts and comments name pages and headings that are there.
 func TestTheCodeNamesDocumentsThatAreThere(t *testing.T) {
-	named := regexp.MustCompile(`\bdocs/[a-z/-]+\.md\b`)
-	for _, file := range files(t, ".go", ".yaml", ".txt") {
-		for _, page := range named.FindAllString(read(t, file), -1) {
-			if _, err := os.Stat(filepath.Join("..", page)); err != nil {
-				t.Errorf("%s names %s, which is not there", file, page)
+	for _, file := range files(t) {
+		if filepath.Ext(file) == ".md" || file == filepath.Join("..", "docs", movedList) {
+			continue // other tests check them
+		}
+		text := read(t, file)
+		if strings.ContainsRune(text, 0) {
+			continue // not a text file
+		}
+		for _, name := range namedPages(text) {
+			page, heading, _ := strings.Cut(name, "#")
+			if path, found := findPage(page, filepath.Dir(file)); !found {
+				t.Errorf("%s names %s, which is not there", file, name)
+			} else if heading != "" && !slices.Contains(headings(read(t, path)), heading) {
+				t.Errorf("%s names %s, and there is no such heading", file, name)
 			}
+		}
+	}
+}
+
+func TestNamedPagesAreFound(t *testing.T) {
+	const page = "operate/install.md"
+	for text, want := range map[string][]string{
+		"See docs/" + page + ".":                                    {"docs/" + page},
+		"(docs/" + page + "#one-node), and " + page:                 {"docs/" + page + "#one-node", page},
+		"Documentation=file:/usr/share/doc/understudy/docs/" + page: {"docs/" + page},
+		`"../../docs/` + page + `"`:                                 {"docs/" + page},
+		"https://example.com/" + page + " and a bare name.md":       nil,
+	} {
+		if got := namedPages(text); !slices.Equal(got, want) {
+			t.Errorf("%s: found %v, want %v", text, got, want)
+		}
+	}
+}
+
+var pagePath = regexp.MustCompile(`(https?://)?[\w./-]*/[\w-]+\.md\b(#[\w-]+)?`)
+
+// namedPages returns the paths of pages in a text, with their headings. A path into the manual is cut to begin with "docs".
+func namedPages(text string) (list []string) {
+	for line := range strings.Lines(text) {
+		if !strings.Contains(line, ".md") {
+			continue // much faster than the expression
+		}
+		for _, name := range pagePath.FindAllString(line, -1) {
+			if _, inManual, found := strings.Cut(name, "/docs/"); found {
+				list = append(list, "docs/"+inManual)
+			} else if !strings.Contains(name, "://") {
+				list = append(list, name)
+			}
+		}
+	}
+	return list
+}
+
+// findPage looks for a page from the top of the repository, from the manual, and from the directory of the file that names it.
+func findPage(page, directory string) (path string, found bool) {
+	for _, base := range []string{"..", ".", directory} {
+		path = filepath.Join(base, page)
+		if _, err := os.Stat(path); err == nil {
+			return path, true
+		}
+	}
+	return "", false
+}
+
+// movedList has the former paths of pages, from which cmd/release/manual.sh writes pointers.
+const movedList = "moved.txt"
+
+// movedPages returns the present page for each former path. Both begin at the top of the repository.
+func movedPages(t *testing.T) map[string]string {
+	t.Helper()
+	moved := map[string]string{}
+	for line := range strings.Lines(read(t, movedList)) {
+		switch row := strings.Fields(line); {
+		case len(row) == 0 || strings.HasPrefix(line, "#"):
+		case len(row) != 2 || moved[row[0]] != "":
+			t.Errorf("%s: want a former path that is not listed yet, and a page, but found %q", movedList, line)
+		default:
+			moved[row[0]] = row[1]
+		}
+	}
+	return moved
+}
+
+func TestFormerPathsLeadToPages(t *testing.T) {
+	for old, page := range movedPages(t) {
+		if _, err := os.Stat(filepath.Join("..", page)); err != nil {
+			t.Errorf("%s: %s has moved to %s, which is not there", movedList, old, page)
 		}
 	}
 }
@@ -100,7 +181,7 @@ func TestTheCodeNamesDocumentsThatAreThere(t *testing.T) {
 // pages lists the documents of the repository, relative to docs.
 func pages(t *testing.T) []string { return files(t, ".md") }
 
-// files lists the files of the repository whose names end so, relative to docs.
+// files lists the files of the repository, relative to docs: those with the given extensions, or else all.
 func files(t *testing.T, extensions ...string) (list []string) {
 	t.Helper()
 	err := filepath.WalkDir("..", func(path string, d fs.DirEntry, err error) error {
@@ -108,10 +189,12 @@ func files(t *testing.T, extensions ...string) (list []string) {
 			return err
 		}
 		hidden := path != ".." && strings.HasPrefix(d.Name(), ".")
-		if d.IsDir() && (hidden || d.Name() == "node_modules") {
+		ignored := d.Name() == "node_modules" || d.Name() == "understudy-data" || path == filepath.Join("..", "bin")
+		if d.IsDir() && (hidden || ignored) {
 			return filepath.SkipDir
 		}
-		if slices.Contains(extensions, filepath.Ext(path)) {
+		wanted := len(extensions) == 0 || slices.Contains(extensions, filepath.Ext(path))
+		if d.Type().IsRegular() && wanted {
 			list = append(list, path)
 		}
 		return nil

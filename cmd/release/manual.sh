@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Copies the manual to a directory, with every file that its links lead to. The files keep their paths, so the links
-# work without the source tree. release.sh runs it from the top of the repository.
+# work without the source tree. Each former path in docs/moved.txt gets a pointer to its present page. release.sh runs
+# this script from the top of the repository.
 #
 #   manual.sh DIRECTORY
 set -euo pipefail
@@ -40,6 +41,22 @@ copy() {
 	fi
 }
 
-for path in ./LICENSE ./README.md ./docs/examples; do
-	copy $path
+# point writes a pointer of one line at the former path $1, which leads to the page $2.
+point() {
+	local old=$1 new=$2 slashes=${1//[!\/]/}
+	local link=${slashes//\//../}$new
+	mkdir -p "$out/${old%/*}"
+	case $old in
+	*.svg) echo "<svg xmlns=\"http://www.w3.org/2000/svg\"><a href=\"$link\"><text y=\"20\">See $new</text></a></svg>" ;;
+	*) echo "This page has moved to [$new]($link)." ;;
+	esac >"$out/$old"
+}
+
+# Every page is copied even if no page links to it, and so are the other files that earlier releases print or install.
+for path in ./{LICENSE,README.md,CONTRIBUTING.md} ./docs/{,*/}*.md \
+	./docs/{examples,images,internals,testdata/imports.txt,tracing/tracing.go}; do
+	copy "$path"
 done
+while read -r old new; do
+	[[ -z $old || $old == '#'* ]] || point "$old" "$new"
+done <docs/moved.txt
