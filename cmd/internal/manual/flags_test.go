@@ -1,8 +1,6 @@
 package manual
 
 import (
-	"cmp"
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -14,73 +12,53 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/cli/root"
 )
 
-type flagRow struct{ name, initial, usage string }
-
-func describeFlag(f *pflag.Flag) flagRow {
-	_, usage := pflag.UnquoteUsage(f)
-	if variables := cli.VariablesOf(f); len(variables) == 0 {
-		usage += " (no variable)"
-	} else if !slices.Equal(variables, []string{cli.UsualVariable(f)}) {
-		usage += " (variable: " + code(variables...) + ")"
-	}
-	row := flagRow{name: code("--" + f.Name), usage: usage}
-	if !slices.Contains([]string{"[]", "0", "0s", "false"}, f.DefValue) {
-		row.initial = code(strings.Trim(f.DefValue, "[]"))
-	}
-	return row
-}
-
+// The help describes every flag, but not its variable. The manual lists the flags whose variable is not named after them.
 func TestFlags(t *testing.T) {
-	program := root.New()
-	serve, _, err := program.Find([]string{"serve"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	users := map[flagRow][]string{}
-	for _, cmd := range program.Commands() {
+	var rows []variableRow
+	for _, cmd := range root.New().Commands() {
 		if !slices.Contains([]string{"sim", "chaos", "bench", "kubernetes", "completion"}, cmd.Name()) {
-			collectFlags(cmd, users)
+			rows = collectUnusualVariables(cmd, rows)
 		}
 	}
-
-	var ofServe, ofOthers table
-	for _, group := range cli.FlagGroups(serve) {
-		ofServe.begin(group.Name(), "Flag", "Default", "Meaning")
-		group.VisitAll(func(f *pflag.Flag) {
-			row := describeFlag(f)
-			ofServe.row(row.name, row.initial, row.usage)
-			delete(users, row)
-		})
-	}
-	keepCurrent(t, "reference/configuration.md", "flags of serve", ofServe.String())
-
-	commands := func(row flagRow) string {
-		const many = 26
-		if len(users[row]) >= many {
-			return "Most commands"
+	var list table
+	list.begin("", "Subcommands", "Flags", "Variable")
+	for _, row := range rows {
+		variables := code(row.variables...)
+		if variables == "" {
+			variables = "None"
 		}
-		return code(users[row]...)
+		list.row(code(row.commands...), code(row.flags...), variables)
 	}
-	byCommands := func(a, b flagRow) int {
-		return cmp.Or(cmp.Compare(commands(a), commands(b)), cmp.Compare(a.name, b.name))
-	}
-	ofOthers.begin("", "Commands", "Flag", "Default", "Meaning")
-	for _, row := range slices.SortedFunc(maps.Keys(users), byCommands) {
-		ofOthers.row(commands(row), row.name, row.initial, row.usage)
-	}
-	keepCurrent(t, "reference/configuration.md", "flags of other commands", ofOthers.String())
+	keepCurrent(t, "reference/configuration.md", "flags with unusual variables", list.String())
 }
 
-// collectFlags records which commands have each flag.
-func collectFlags(cmd *cobra.Command, users map[flagRow][]string) {
+type variableRow struct{ commands, flags, variables []string }
+
+// collectUnusualVariables adds the rows of a command and its subcommands. Commands with the same flags and variables share a row.
+func collectUnusualVariables(cmd *cobra.Command, rows []variableRow) []variableRow {
 	_, name, _ := strings.Cut(cmd.CommandPath(), " ")
+	add := func(flags, variables []string) {
+		i := slices.IndexFunc(rows, func(r variableRow) bool { return slices.Equal(r.flags, flags) && slices.Equal(r.variables, variables) })
+		if i < 0 {
+			i, rows = len(rows), append(rows, variableRow{flags: flags, variables: variables})
+		}
+		rows[i].commands = append(rows[i].commands, name)
+	}
+	var withoutVariable []string
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
-		if !f.Hidden && f.Name != "help" {
-			row := describeFlag(f)
-			users[row] = append(users[row], name)
+		switch variables := cli.VariablesOf(f); {
+		case f.Hidden || f.Name == "help":
+		case len(variables) == 0:
+			withoutVariable = append(withoutVariable, "--"+f.Name)
+		case !slices.Equal(variables, []string{cli.UsualVariable(f)}):
+			add([]string{"--" + f.Name}, variables)
 		}
 	})
-	for _, sub := range cmd.Commands() {
-		collectFlags(sub, users)
+	if len(withoutVariable) > 0 {
+		add(withoutVariable, nil)
 	}
+	for _, sub := range cmd.Commands() {
+		rows = collectUnusualVariables(sub, rows)
+	}
+	return rows
 }
