@@ -12,7 +12,8 @@ import (
 )
 
 // A disk is slow if, in a partition of its node, a majority of the replicas have far faster disks. Only then would another
-// leader commit sooner, so nothing moves if most disks are slow.
+// leader commit sooner, so nothing moves if most disks are slow. While a disk is suspected or marked, the controller has one empty
+// entry per second written, so that an idle cluster notices a recovery too.
 
 // A diskStandard holds the thresholds at which one disk counts as far slower than another.
 type diskStandard struct {
