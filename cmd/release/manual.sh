@@ -20,13 +20,14 @@ links() {
 		}' "$1"
 }
 
-# copy copies the file or directory $1, and follows the links of each page.
+# copy copies the file or directory $1, and follows the links of each page. Of a Go package with a doc.go, it copies
+# only that file, so that a link to a package does not bring its source tree.
 copy() {
 	local path=$1 directory next
 	[[ ! -f $out/$path ]] || return 0
 	if [[ -d $path ]]; then
 		for next in "$path"/*; do
-			copy "$next"
+			[[ -f $path/doc.go && $next != */doc.go ]] || copy "$next"
 		done
 		return
 	fi
