@@ -296,7 +296,7 @@ var (
 	StaticReplicaLists = frontEnd(Row{
 		Name: "static-replica-lists", Checks: "slots-converge",
 		Reason: "Nodes without a directory group need not list the same replicas, because they do not learn of new ones.",
-		Manual: "reference/releases.md#from-release-fdaae1f",
+		Manual: "reference/releases.md#from-release-01",
 	})
 	StoppedNode = frontEnd(Row{
 		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
@@ -306,7 +306,7 @@ var (
 	TooFar = frontEnd(Row{
 		Name: "too-far", Checks: "every-port-serves",
 		Reason: "One end of a link whose round trip stays above 400 ms may turn clients away, if the other end serves.",
-		Manual: "reference/limits.md#nodes-out-of-service",
+		Manual: "operate/partitions.md#nodes-out-of-service",
 	})
 )
 
@@ -338,7 +338,7 @@ var (
 	StaticMaster = frontEnd(Row{
 		Name: "static-master", Checks: "master-kept",
 		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",
-		Manual: "reference/releases.md#from-release-fdaae1f",
+		Manual: "reference/releases.md#from-release-01",
 	})
 	WideFault = frontEnd(Row{
 		Name: "wide-fault", Checks: availability + " jobs-repeat-only-near-faults",

@@ -47,7 +47,7 @@ func CheckOldBinary(ctx context.Context, path string) error {
 	case err != nil || !bytes.Contains(help, []byte("--members")):
 		return fmt.Errorf("%s is not an Understudy binary: it has no serve subcommand with --members", path)
 	case !bytes.Contains(help, []byte("--advertise-replica")):
-		return fmt.Errorf("%s is too old for the clients, which need scripts and replica reads; use release 9bd219c or later, "+
+		return fmt.Errorf("%s is too old for the clients, which need scripts and replica reads; use release 0.3 or later, "+
 			"or run 'understudy bench rolling --from %s'", path, path)
 	}
 	return nil

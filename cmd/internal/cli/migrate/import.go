@@ -89,7 +89,7 @@ was interrupted before it was complete, and 1 if it failed or writes may be miss
 	flags.Var(cli.List(&f.databases), "db", "comma-separated `numbers` of the databases to import (default: all)")
 	flags.StringArrayVar(&f.patterns, "match", nil, "glob-style `pattern` of the keys to import, as for SCAN; may be repeated (default: all keys)")
 	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace after the keys, such as FILE.acl of a backup")
-	flags.StringVar(&f.settings, "settings", "", "FILE.json of a backup, whose Sentinel names, eviction policy and notifications to set after the keys")
+	flags.StringVar(&f.settings, "settings", "", "FILE.json of a backup, whose settings and prefix rules to restore after the keys")
 	flags.BoolVar(&f.withMetadata, "with-metadata", false, "also restore a backup's users from FILE.acl and its settings from FILE.json, where those files exist")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and progress as JSON lines on standard error")
 	flags.BoolVar(&f.once, "once", false, "with a URL, exit after catching up instead of following until interrupted")
