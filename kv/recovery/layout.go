@@ -6,6 +6,9 @@ import "github.com/understudy-kv/understudy/ring"
 // two partitions, and others to none. So if any group may have lost entries, all stores adopt the newest layout that
 // any of them has. Stores receive only committed layouts, so no key has been written under a later layout, except in
 // lost groups.
+//
+// Each key then shares the outcome of its partition, even if it has moved there from a complete partition. Spare groups hold no
+// keys, so their loss does not count.
 
 // commonLayout returns the newest layout in the map or in any of the partition states that are kept.
 func (s reportSet) commonLayout() ring.Layout {

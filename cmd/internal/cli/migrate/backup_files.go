@@ -19,7 +19,8 @@ import (
 )
 
 // A backupTarget is where a backup goes. The backup is first written to a temporary file, so that a failure leaves the
-// target as it was.
+// target as it was. If the path is a symbolic link, the backup replaces or creates the file that it points to. A pipe, a device or
+// a name such as /dev/stdout is treated like "-".
 type backupTarget struct {
 	file   *os.File
 	dir    string    // the directory of the temporary file
