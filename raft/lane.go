@@ -6,6 +6,9 @@ import "time"
 // overtook another on the other lane, the follower would reject it, and the leader would repeat all entries in flight. So
 // all these messages for one follower use one lane, probes included. That is the small lane as long as little is in flight,
 // because heartbeats must not wait there.
+//
+// By default, the small lane takes up to 32 KiB in flight, or less on a node with more than eight partitions. The leader returns
+// to the small lane once the bulk lane is empty and has not been needed for an election timeout.
 
 // A lane holds the leader's choice of transport lane for one follower.
 type lane struct {

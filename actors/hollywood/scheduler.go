@@ -16,6 +16,8 @@ import (
 //     actor's long turn does not delay another actor's heartbeats.
 //
 // Messages to other nodes are flushed when no actor is ready, or after a timeSlice.
+//
+// The watchdog may need two periods of stallTime to notice a long turn, so such a turn can delay other actors by up to 20 ms.
 type scheduler struct {
 	flush   func() // sends the messages for other nodes
 	cores   int

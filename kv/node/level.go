@@ -16,6 +16,10 @@ import (
 // arrive later with an older binary, which would misread the logs. It cannot start a replica until other initial
 // members have recorded its disk (disks.go), and they refuse to do so once their map has a feature level that its
 // binary lacks.
+//
+// The member could still be rolled back to an old binary after its admission, but before it has stored the cluster map. A
+// process that starts at the first feature level therefore applies entries only from nodes that have admitted that very process.
+// Earlier releases lack this rule.
 
 // maxRaiseWait limits how long a node reports that the first feature level is being raised. An obstacle that
 // only the controller can see must not keep the node unready.

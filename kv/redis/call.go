@@ -238,6 +238,9 @@ func (c *call) require(ok bool, text string) {
 
 // charge deducts steps from the budget, before the work is done. It ends the command if too few steps remain, or if the
 // reply has become too long. A loop that writes a reply must therefore call it for each element.
+//
+// A step should take about 30 ns. Steps also decide how many commands share a log entry, and when the next snapshot is due. A
+// charge that is much too high therefore slows the command down, and a charge that is too low delays other clients.
 func (c *call) charge(steps int) {
 	if steps < 0 || steps > c.env.Steps {
 		c.overBudget(TooMuchWork, largeWorkLimit)

@@ -141,4 +141,15 @@
 // A leader is far if its fastest write took at least 20 ms. A pipeline has one batch in flight at a time, because that keeps its
 // order. With a far leader, its batches therefore grow with the window from 1 MiB to at most 12 MiB, and an upload sends more
 // than two pieces at a time. The coordinator then takes 8 MiB of calls into a round instead of 2 MiB.
+//
+// A pipeline whose writes keep changing partition normally goes to the coordinator, which takes about eight round trips for each
+// window. If that window is full, the router compares the wait with one round trip for each change of partition. If the wait is
+// longer, the pipeline continues partition by partition.
+//
+// # Gathering writes
+//
+// The router holds writes back to form larger entries (gather_writes.go), but only while some partition's latency exceeds 1.5
+// times the latency of its fastest write. Such a wait normally lasts about 10 ms at most. With at least 16 writers, but fewer
+// than about 16 for each partition, the router also waits until seven eighths of the writers have sent their next write. That
+// wait may last six times the latency of the fastest partition, up to 100 ms.
 package router

@@ -128,12 +128,18 @@
 // the clients that wait for a job. On Linux, a job that has run for 20 ms also yields its core after each slice. On a busy
 // machine, each thread that serves another request would otherwise wait for a kernel time slice.
 //
+// While a write is half applied, its partition serves nothing else. While a large read runs, new entries wait to be applied, and
+// quick reads are served only until such an entry is waiting.
+//
 // A write above 4 MiB, or a read above 18 MiB, is uploaded in pieces. The pieces belong to a write session of their own, so they
 // are part of snapshots and survive a leader change. The pieces of a command across partitions are only in the coordinator's
 // memory, which drops them after 30 idle seconds.
+// They are also lost when partition 0 changes its leader. The client then sends them again, once a decision has shown that the
+// command has not run.
 //
 // A reply above 2 MiB becomes a download (download.go), which the leader discards after 3 seconds without a fetch. Further large
 // reads wait while a replica holds 256 MiB of downloads, or a quarter of the node's working memory.
+// If a download is lost, the client repeats its request, and a write is answered from its session.
 //
 // # Working memory
 //

@@ -15,6 +15,9 @@ import (
 // A leader refuses new data while any member of its group is full. Keys that move cannot follow that rule, because a
 // full node usually holds both the partition that they leave and the partition that receives them. Leaders therefore let
 // them pass, and the coordinator checks what each move adds to each node, based on the nodes' statuses.
+//
+// The coordinator knows no limit for a node that is down or that has never answered, so moves may take such a node above its
+// memory limit.
 
 const (
 	// statusInterval is how old the statuses may get while moves add little.

@@ -34,6 +34,10 @@
 // A node that cannot compact keeps its last space for DEL and FLUSHALL. That space is half of the base or, up to 128 MiB, half of
 // the largest snapshot if that is more.
 //
+// The leaders of an exhausted node's groups together keep only about a sixth of the base in flight, so that the node's next
+// heartbeat can stop them before they use up its last space. A follower that catches up leaves half of the last space to
+// deletions.
+//
 // # Disk states
 //
 // Heartbeats carry each node's state. A leader follows the row of the worst disk in its group. raft/internal/members says which
@@ -61,6 +65,9 @@
 // A short script can add megabytes, so each entry also gets a ceiling for its partition's size: the present size, the replica's
 // share and the entry's grants. A command that ends above its ceiling is undone, and is proposed again with a grant
 // (kv/store/ceiling.go). Without space, the ceiling is final, and the callers that exceed it get MISCONF.
+// The steps of a round are measured in their dry run. The pieces of an upload and cached scripts count toward the ceiling too,
+// but the replies that sessions remember do not. Followers measure the same excess when they apply the entry, and count it when
+// they decide whether to reclaim space. They do not learn of a long command that the leader refuses before logging it.
 //
 // A follower without space drops entries, and later fetches a snapshot. It exceeds its usable space only if its group cannot
 // commit without it. Once the leader has committed nothing for two seconds, the follower also exceeds it for the committed
@@ -69,6 +76,8 @@
 // A move of keys to more partitions adds no data to a node that holds the source, but frees space only after a compaction. Its
 // steps therefore borrow space from the slack of a full disk. Meanwhile the node stays full until its usable space is a quarter
 // of its largest snapshot.
+// Otherwise clients would take the usable space, each compaction would let only a few keys move, and the largest snapshot would
+// be rewritten many times.
 //
 // # Limits
 //

@@ -170,6 +170,11 @@ func (a *account) releaseAll(h *amounts) {
 
 // keep takes memory for something that may last as long as the connection, and reports whether there was enough. It never
 // waits, because such memory may never return.
+//
+// Connections, blocked commands, subscriptions and watched keys take such memory. At the smallest budget, they may keep 90 MiB
+// together, so that 10,000 clients can block. Commands and replies still get about a fifth of the pool: see [pool.usable]. A
+// node with that many busy connections therefore exceeds the clients' share, mostly with goroutine stacks, and relies on the
+// garbage collector's headroom.
 func (a *account) keep(bytes int) bool {
 	n, limit := int64(bytes), int64(a.server.memory.Kept)
 	if a.keptBytes.Load()+n > modestBytes {

@@ -45,6 +45,7 @@ type RuleLimit struct {
 }
 
 // The gap between the limits for adding and for dropping an automatic rule prevents oscillation.
+// A rule that adds less than its limit's excess to a node is exempt, which lets a full cache keep the rules of its small queues.
 var (
 	ForNewRule       = RuleLimit{Comfortable, 1}
 	ForRequestedRule = RuleLimit{Optional, 1}
