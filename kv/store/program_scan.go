@@ -39,7 +39,8 @@ type scanPosition struct {
 }
 
 // A readAhead holds the keys after the last page of a scan. A script that continues its scan gets them without asking
-// the partition, which may be on another node.
+// the partition, which may be on another node. The pages of one scan therefore count as only a few replies toward the
+// coordinator's limit.
 type readAhead struct {
 	scan  Op // the scan that returned the keys, without its key and limit
 	at    scanPosition

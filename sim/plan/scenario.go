@@ -21,7 +21,7 @@ type Scenario struct {
 	// the disks. A run with everything enabled hides the bugs that appear only when something is disabled.
 	Swarm bool `yaml:"swarm"`
 	// Init gives two of every five seeds the cluster that `understudy init` creates with three nodes, instead of the
-	// cluster that Cluster and Elastic describe.
+	// cluster that Cluster and Elastic describe. Set it in every built-in scenario that can run on that cluster.
 	Init     bool        `yaml:"init"`
 	Cluster  ClusterSize `yaml:"cluster"`
 	Elastic  Elastic     `yaml:"elastic"`
