@@ -16,10 +16,9 @@ type LogLimits struct {
 	Operations, Bytes int
 }
 
-// operationWeight is how many additional bytes each operation of the chosen log counts. Without it, a node with one log
-// of short commands would let that log grow until it takes much more memory and replay time than several logs that are
-// compacted in turn.
-const operationWeight = 192
+// memoryWeight is how many bytes of snapshot it is worth to free a byte of [peer.LogMemory.Replaceable]. Short entries cannot
+// leave memory before a snapshot, so a log of them could otherwise take more memory than the state.
+const memoryWeight = 2
 
 // logGrew records the size of a log, and asks for a snapshot if the logs are too long in total.
 //
@@ -50,7 +49,8 @@ func (n *Node) logGrew(ctx actors.Context, m peer.LogSize) {
 	beyondLimits := operations > limits.Operations || bytes > limits.Bytes
 	// The logs are compared with half of the state. The chosen log counts only half its size, which is its average size
 	// between two snapshots. That matters on a node with few replicas.
-	worthwhile := 2*bytes-best.log.Bytes+best.log.Operations*operationWeight > stateBytes
+	memory := 2*n.logMemory.sum.Replaceable - best.logMemory.Replaceable
+	worthwhile := 2*bytes-best.log.Bytes+memory*memoryWeight > stateBytes
 	// Logs that are held in memory are replaced under a memory limit, even if that costs more.
 	crowded := n.logsOutgrowData() && bytes > max(limits.Bytes, n.config.MaxMemory/2)
 	if ((beyondLimits && worthwhile) || crowded) && n.space.planner.AdmitSnapshot(ctx.Now(), best.group) {

@@ -8,10 +8,14 @@ import (
 	"testing"
 )
 
-// BenchmarkEverydayCommands applies entries of 100 commands, as a busy leader batches them. Its time is per entry.
+// BenchmarkEverydayCommands applies entries of 100 commands, as a busy leader batches them. Its time is per entry. It also
+// reports the time for each operation that [Store.Work] counts, from which the rule for taking snapshots is derived.
 func BenchmarkEverydayCommands(b *testing.B) {
 	const batch, entries, keys = 100, 400, 20_000
 	for _, c := range []struct{ name, commands string }{
+		{"fields", "HINCRBY hash field:RANDOM 1"},
+		{"ranks", "ZINCRBY scores 1 member:RANDOM"},
+		{"moves", "RPUSH list RANDOM, LMOVE list other RIGHT LEFT, RPOP other"},
 		{"push", "LPUSH list VALUE"},
 		{"queue", "LPUSH list VALUE, RPOP list"},
 		{"jobs", "LPUSH wait RANDOM, RPOPLPUSH wait active, LREM active -1 RANDOM, RPOP active"},
@@ -51,10 +55,13 @@ func BenchmarkEverydayCommands(b *testing.B) {
 				}
 				drawn[i] = draw(commands)
 			}
+			defer reportCPU(b)()
 			b.ReportAllocs()
+			before := s.Work()
 			for b.Loop() {
 				apply(drawn[serial%entries])
 			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(s.Work()-before), "ns/work")
 		})
 	}
 }

@@ -51,7 +51,7 @@ type SpaceAnswer struct {
 // admission is the state of the commands and entries that use disk space or wait for it.
 type admission struct {
 	pending  int             // bytes that are admitted and not yet applied
-	retired  int             // snapshotState.appliedData when pending was last reduced
+	retired  int             // snapshotState.appliedBytes when pending was last reduced
 	parked   []parkedEntries // the oldest first
 	dropped  bool            // the last parked entries were dropped for lack of space
 	funded   int             // the sum of [funds.bytes] of the commands in the log

@@ -55,14 +55,6 @@ func (p *Peer) scheduleTurn(ctx actors.Context, more bool) {
 // mustWait reports whether an entry cannot be started before its data is loaded, or before the snapshot has advanced.
 func (p *Peer) mustWait(e raft.Entry) bool { return e.IsReleased() || p.captureFallsBehind() }
 
-// Each entry and each operation counts as this many bytes towards the next snapshot, in addition to its data. Replaying
-// it after a restart takes about as long as replaying that much data, so a log of short entries recovers no more slowly
-// than a log of long values.
-const (
-	entryOverhead     = 64
-	operationOverhead = 128
-)
-
 // apply applies the backlog's entries or the newly committed entries, and answers their clients. It stops at an entry
 // whose checksum shows that the state machine has diverged.
 func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
@@ -118,9 +110,7 @@ func (p *Peer) apply(ctx actors.Context, committed []raft.Entry) {
 		p.serveUnlocked(ctx)
 		p.reportMemory(ctx) // the turn may end in the middle of the next entry
 	}
-	work := p.machine.Work()
-	p.snapshots.appliedBytes += int(work-p.snapshots.countedWork) * operationOverhead
-	p.snapshots.countedWork = work
+	p.snapshots.countedWork = p.machine.Work()
 	p.reportMachine(ctx)
 }
 

@@ -25,8 +25,8 @@ type runningDigest struct {
 	hash            *xxhash.Digest
 	spare           []byte // memory for the next piece
 	bytes, estimate int    // how much it has read, and will read in all
-	dataBefore      int    // snapshotState.appliedData when it began
-	applied         int    // snapshotState.appliedBytes at the last piece
+	dataBefore      int    // snapshotState.appliedBytes when it began
+	applied         int    // snapshotState.logWeight at the last piece
 	resumeAt        time.Duration
 }
 
@@ -34,7 +34,7 @@ func (p *Peer) beginDigest() {
 	p.comparison.stage = message.Digesting
 	p.comparison.digest = &runningDigest{
 		state: p.machine.CaptureComparable(), hash: xxhash.New(), estimate: p.estimateSnapshot(),
-		dataBefore: p.snapshots.appliedData(), applied: p.snapshots.appliedBytes,
+		dataBefore: p.snapshots.appliedBytes, applied: p.snapshots.logWeight(),
 	}
 }
 
@@ -51,7 +51,7 @@ func (p *Peer) continueDigest(ctx actors.Context) {
 		return
 	}
 	pieceBytes := min(p.config.Scale.Bytes(digestPieceBytes), p.config.PieceBytes)
-	owed := pieceBytes + (p.snapshots.appliedBytes-d.applied)*digestLead
+	owed := pieceBytes + (p.snapshots.logWeight()-d.applied)*digestLead
 	for owed = min(owed, mostDigestPieces*pieceBytes); owed > 0; owed -= pieceBytes {
 		piece, more := nextPieceOf(d.state, d.spare, min(owed, pieceBytes))
 		d.hash.Write(piece)
@@ -62,7 +62,7 @@ func (p *Peer) continueDigest(ctx actors.Context) {
 			return
 		}
 	}
-	d.applied, d.resumeAt = p.snapshots.appliedBytes, ctx.Now()+backgroundPause
+	d.applied, d.resumeAt = p.snapshots.logWeight(), ctx.Now()+backgroundPause
 }
 
 // cancelDigest ends the running digest, if there is one.

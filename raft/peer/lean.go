@@ -89,7 +89,7 @@ func (p *Peer) followerNeedsSnapshot() bool {
 		// Leaders that retried at once would take each other's space forever. The node schedules them as they fit.
 		deleted = 0
 	}
-	return p.snapshots.appliedData()+deleted > max(size/8, leastUseStep)
+	return p.snapshots.appliedBytes+deleted > max(size/8, leastUseStep)
 }
 
 // gainsNothingFrom reports whether a follower that is left behind should skip a fetch. A snapshot may fit in the place of the

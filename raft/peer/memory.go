@@ -134,12 +134,12 @@ func detachShort(entries []raft.Entry, longEntryBytes int) []raft.Entry {
 func (p *Peer) preservedBytes() int {
 	if c := p.capture.current; c != nil {
 		if state, preserves := c.state.(Preserving); preserves {
-			return state.PreservedBytes(p.snapshots.appliedData())
+			return state.PreservedBytes(p.snapshots.appliedBytes)
 		}
 	}
 	if d := p.comparison.digest; d != nil {
 		if state, preserves := d.state.(Preserving); preserves {
-			return state.PreservedBytes(p.snapshots.appliedData() - d.dataBefore)
+			return state.PreservedBytes(p.snapshots.appliedBytes - d.dataBefore)
 		}
 	}
 	return 0
@@ -194,6 +194,10 @@ func (p *Peer) limitMemory(ctx actors.Context) {
 		p.replica.FillStatus(s)
 		m.log = p.replica.LogMemory()
 	}
+	// A log may be as long as the state, but only a follower that is behind is likely to need more than its tail again.
+	if tail := p.config.Raft.TrailingBytes; m.log.Long > tail+m.limits.Step {
+		m.release.UpTo, m.log = p.replica.Release(p.replicatedIndex(), tail), p.replica.LogMemory()
+	}
 	if m.log.Long > m.limits.Cached {
 		// Entries that are about to be applied stay if they can.
 		p.replica.Release(p.applied, m.limits.Cached)
@@ -203,6 +207,21 @@ func (p *Peer) limitMemory(ctx actors.Context) {
 		}
 		m.release.UpTo, m.log = p.replica.Release(s.Durable, keep), p.replica.LogMemory()
 	}
+}
+
+// replicatedIndex returns the last applied entry that this replica will not have to send to another member, unless that
+// member loses it or the leader changes.
+func (p *Peer) replicatedIndex() raft.Index {
+	index := p.applied
+	if p.status.Role != raft.Leader {
+		return index
+	}
+	for _, id := range p.status.Configuration.Members() {
+		if id != p.config.Raft.ID {
+			index = min(index, p.replica.Matched(id))
+		}
+	}
+	return index
 }
 
 // tellJournal sends a [journal.Release] if it has changed.

@@ -225,6 +225,31 @@ func TestReleasedEntriesAreLoadedForFollower(t *testing.T) {
 	}
 }
 
+func TestEntriesLeaveMemoryOnceAllMembersHaveThem(t *testing.T) {
+	limits := ample
+	limits.Step = 1
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Logs, c.Raft.LongEntryBytes, c.Raft.TrailingBytes = limits, 4, 4 }, 1, 2, 3)
+	s.elect()
+	s.turn(command(1, "aaaa"), command(2, "bbbb"), command(3, "cccc"))
+	s.saved()
+	releasedAfter := func(follower raft.ID) (upTo raft.Index) {
+		s.turn(from(follower, raft.Message{Kind: raft.AcceptEntries, Term: s.term(), Index: 4}))
+		s.turn()
+		for _, sent := range s.take() {
+			if release, is := sent.Message.(journal.Release); is {
+				upTo = release.UpTo
+			}
+		}
+		return upTo
+	}
+	if upTo := releasedAfter(2); upTo > 1 { // entry 1 began the term
+		t.Errorf("the entries up to %d were released, although a follower lacks them", upTo)
+	}
+	if upTo := releasedAfter(3); upTo != 3 {
+		t.Errorf("the entries up to %d were released, want all but the tail, which is entry 4", upTo)
+	}
+}
+
 func TestFollowerGetsSnapshotIfReleasedEntriesAreGone(t *testing.T) {
 	s, load := lagBehindReleased(t, func(s *stage) {
 		s.turn(journal.Compact{Group: group})

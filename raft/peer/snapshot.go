@@ -9,7 +9,8 @@ import (
 // LogSize reports to a peer's owner how much was applied since the last snapshot began, and the approximate length of a
 // snapshot. The owner may answer with [journal.Compact].
 type LogSize struct {
-	Group             raft.GroupID
+	Group raft.GroupID
+	// Bytes is the log's weight: its length, and an addition for each of its Operations.
 	Operations, Bytes int
 	StateBytes        int
 }
@@ -23,11 +24,29 @@ type snapshotState struct {
 	truncation   truncationPoint
 
 	// These fields measure the log, which decides when the next capture is due.
-	appliedBytes int     // applied since the last capture began, with overhead
-	countedWork  uint64  // operations of the state machine that appliedBytes has counted
+	appliedBytes int     // the length of the entries that were applied since the last capture began
+	countedWork  uint64  // the state machine's count of operations after the last of these entries
 	capturedWork uint64  // countedWork when the last capture began
 	reported     LogSize // as last sent to the owner
 }
+
+// entryOverhead is about what an entry takes in the journal besides its data.
+const entryOverhead = 64
+
+// operationWeight is how many bytes an operation counts towards the next snapshot, in addition to its data. A higher weight
+// makes every write pay for more bytes of snapshot, and a lower weight makes a restart replay for longer.
+//
+// The weight follows from three measured costs. Applying an operation takes about 250 ns (BenchmarkEverydayCommands in kv/store).
+// Writing a byte of a snapshot takes about 2 ns, and loading it 3 ns (BenchmarkSnapshotNext and BenchmarkLoader). Snapshots thus
+// add about a fifth to the cost of an operation. Replaying the longest log takes about three times as long as loading its
+// snapshot, which keeps a restart as quick as that of a Redis whose log is about to be rewritten.
+const operationWeight = 24
+
+// operations returns how many operations were applied since the last capture began.
+func (s *snapshotState) operations() int { return int(s.countedWork - s.capturedWork) }
+
+// logWeight returns how many bytes of snapshot it is worth to avoid replaying those operations and their entries.
+func (s *snapshotState) logWeight() int { return s.appliedBytes + s.operations()*operationWeight }
 
 // A truncationPoint is the snapshot that replaces the log before it, and the number of the Save that records this.
 // Older snapshots are needed until that Save is durable.
@@ -73,8 +92,8 @@ const (
 func (p *Peer) reportLogSize(ctx actors.Context) {
 	s := &p.snapshots
 	step := max(p.config.SnapshotBytes/logReports, leastReportBytes)
-	if grown := s.appliedBytes - s.reported.Bytes; grown < 0 || grown >= step {
-		s.reported = LogSize{p.config.Group, int(s.countedWork - s.capturedWork), s.appliedBytes, p.snapshotCost()}
+	if grown := s.logWeight() - s.reported.Bytes; grown < 0 || grown >= step {
+		s.reported = LogSize{p.config.Group, s.operations(), s.logWeight(), p.snapshotCost()}
 		ctx.Send(p.config.Owner, s.reported)
 	}
 	p.reportDiskUse(ctx)

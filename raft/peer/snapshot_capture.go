@@ -48,7 +48,7 @@ type capture struct {
 	state    Capture
 	pieces   int    // how many were passed to the snapshot manager
 	bytes    int    // their total length
-	logBytes int    // applied between the previous capture and this one
+	weight   int    // of the log between the previous capture and this one
 	estimate int    // Stored.SnapshotBytes of its state
 	urgent   bool   // writes have had to wait for it
 	spare    []byte // memory for the next piece, or nil
@@ -63,16 +63,16 @@ type capture struct {
 func (p *Peer) requestSnapshot(m journal.Compact) {
 	s := &p.snapshots
 	p.space.asked = true
-	if cost := p.snapshotCost(); (m.IfShorter && cost > s.appliedBytes/2) || (m.IfNoLonger && cost > s.appliedBytes) {
+	if cost := p.snapshotCost(); (m.IfShorter && cost > s.logWeight()/2) || (m.IfNoLonger && cost > s.logWeight()) {
 		return
 	}
-	if c := p.capture.current; c == nil || s.appliedBytes >= c.logBytes/4 {
+	if c := p.capture.current; c == nil || s.logWeight() >= c.weight/4 {
 		p.capture.requested = true
 	}
 }
 
-// maybeCapture begins a snapshot when the log is as long as the last snapshot. Snapshots therefore cost a fixed
-// number of bytes for each byte that is written, whatever the size of the state.
+// maybeCapture begins a snapshot when the log weighs as much as the last snapshot. Each write therefore pays for its own
+// weight in bytes of snapshot, whatever the size of the state.
 func (p *Peer) maybeCapture(ctx actors.Context) {
 	s, c := &p.snapshots, &p.capture
 	if c.stage == captureAwaitsRetry && p.input.Now >= c.resumeAt {
@@ -81,11 +81,11 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	if c.current != nil || p.restore.stage != restoreIdle || p.applied == s.newestIndex || len(p.backlog.entries) > 0 {
 		return
 	}
-	if s.appliedBytes < p.config.SnapshotBytes && !c.requested && !p.input.Lean {
+	if s.logWeight() < p.config.SnapshotBytes && !c.requested && !p.input.Lean {
 		return // most turns end here, without asking the state machine for its size
 	}
 	enough := max(p.config.SnapshotBytes, p.snapshotCost())
-	if s.appliedBytes < enough && !c.requested && !p.followerNeedsSnapshot() {
+	if s.logWeight() < enough && !c.requested && !p.followerNeedsSnapshot() {
 		return
 	}
 	if !c.requested && p.repliesOutweighLog() {
@@ -95,15 +95,15 @@ func (p *Peer) maybeCapture(ctx actors.Context) {
 	if len(next.Configuration.Voters) == 0 {
 		return // the members are not known here yet
 	}
-	if s.appliedBytes < enough {
+	if s.logWeight() < enough {
 		ctx.Mark(markCapturedEarly)
 	}
 	if p.comparison.digest != nil {
 		ctx.Mark(markDigestGaveWay)
 		p.cancelDigest()
 	}
-	c.current = &capture{snapshot: next, state: p.machine.Capture(), logBytes: s.appliedBytes, estimate: p.estimateSnapshot()}
-	p.space.retire(s.appliedData(), false)
+	c.current = &capture{snapshot: next, state: p.machine.Capture(), weight: s.logWeight(), estimate: p.estimateSnapshot()}
+	p.space.retire(s.appliedBytes, false)
 	p.space.olderLogBytes, p.space.retired = p.logBytes(), 0
 	c.begunIndex, c.requested, c.faulted = next.Index, false, false
 	s.appliedBytes, s.capturedWork = 0, s.countedWork

@@ -20,13 +20,13 @@ const (
 
 type capturePace struct {
 	pieceAt time.Duration // when the last piece was begun
-	applied int           // snapshotState.appliedBytes after the last piece
+	applied int           // snapshotState.logWeight after the last piece
 	owed    int           // the bytes to write before the next pause
 }
 
 // pauseOrWrite continues a capture whose last piece has been written.
 func (p *Peer) pauseOrWrite(ctx actors.Context, c *capture) {
-	pace, applied, brief := &c.pace, p.snapshots.appliedBytes, p.config.Scale.Count(briefPieces)
+	pace, applied, brief := &c.pace, p.snapshots.logWeight(), p.config.Scale.Count(briefPieces)
 	owed := pace.owed + (applied-pace.applied)*captureLead - p.config.PieceBytes
 	pace.applied, pace.owed = applied, min(max(owed, 0), brief*p.config.PieceBytes)
 	isAwaited := c.urgent || p.isSpaceShort() || p.followerMayFetch(c)

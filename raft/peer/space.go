@@ -149,13 +149,8 @@ func (p *Peer) estimateSnapshot() int {
 	return space.estimate
 }
 
-// appliedData returns the length of the entries that were applied since the last capture began.
-func (s *snapshotState) appliedData() int {
-	return s.appliedBytes - int(s.countedWork-s.capturedWork)*operationOverhead
-}
-
 // logBytes returns the length of what was applied after the newest snapshot.
-func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appliedData() }
+func (p *Peer) logBytes() int { return p.space.olderLogBytes + p.snapshots.appliedBytes }
 
 // repliesOutweighLog reports whether disk space is short and a snapshot would add more bytes of replies than the log has.
 // The replies are about to be dropped, but the volume may have no space to replace a snapshot that holds them.
@@ -198,7 +193,7 @@ func (p *Peer) reportDiskUse(ctx actors.Context) {
 		space.trimmed = true
 		ctx.Send(p.config.Snapshots, snapshot.Trim{Group: p.config.Group})
 	}
-	space.retire(s.appliedData(), !p.running() || p.status.Last == p.applied)
+	space.retire(s.appliedBytes, !p.running() || p.status.Last == p.applied)
 	if share := space.limits.Share; share > 0 && space.pending > share {
 		// Repeated entries were admitted too, but took no space. If they kept counting, the follower might never get space
 		// for the entry that lets it apply its log.
