@@ -175,7 +175,14 @@ func (v *version) change(t *testing.T, r *rand.Rand, padding int) {
 		value, _ := c.Get(name)
 		expect(t, "Get", value, old)
 		p.value = text()
-		expect(t, "Set", c.Set(name, []byte(p.value)), i < 0)
+		if r.IntN(2) == 0 {
+			var l Lookup
+			c.Find(name, &l)
+			expect(t, "Find", fmt.Sprint(l.Value, l.Found), fmt.Sprint(old, i >= 0))
+			c.PutFound(&l, name, []byte(p.value), PutOptions{})
+		} else {
+			expect(t, "Set", c.Set(name, []byte(p.value)), i < 0)
+		}
 		v.m = v.m.with(p, byHash)
 	case *SortedSet:
 		rank, found := c.Rank(name)

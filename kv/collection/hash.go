@@ -67,6 +67,15 @@ func (h *Hash) Get(field []byte) (value string, found bool) {
 	return h.get(field)
 }
 
+// Find is like Get, for a caller that may continue with [Hash.PutFound]. The argument l must be zero.
+func (h *Hash) Find(field []byte, l *Lookup) {
+	if h.listed || h.deadlines != nil {
+		l.Value, l.Found = h.Get(field)
+		return
+	}
+	h.lookUp(field, l)
+}
+
 // get also returns a field that a view hides.
 func (h *Hash) get(field []byte) (value string, found bool) {
 	if h.listed {
@@ -103,6 +112,15 @@ type PutOptions struct {
 // Put gives a field a value, and reports whether the field is new.
 func (h *Hash) Put(field, value []byte, o PutOptions) (added bool) {
 	return h.PutAll([][]byte{field, value}, o) > 0
+}
+
+// PutFound is [Hash.Put] for the field that [Hash.Find] has searched for.
+func (h *Hash) PutFound(l *Lookup, field, value []byte, o PutOptions) {
+	if !l.hasPlace || !l.Found {
+		h.Put(field, value, o)
+	} else if l.Value != string(value) {
+		h.putAt(&l.at, element{key: l.key, rank: l.at.rank}.packedKey(), field, value)
+	}
 }
 
 // PutAll is [Hash.Put] for pairs of a field and a value, and counts the new fields. It copies a small hash only once.

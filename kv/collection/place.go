@@ -23,6 +23,24 @@ type place struct {
 	from, to int // the element's bytes in the page of the leaf
 }
 
+// A Lookup is the result of a search in a hash or a sorted set. It saves a change of that element a second search, and is
+// valid for the collection and for its successor until either of them changes.
+type Lookup struct {
+	Value string
+	Found bool
+
+	hasPlace bool // otherwise a change searches again
+	key      uint64
+	at       place
+}
+
+// lookUp fills a Lookup, which must be zero.
+func (t *table) lookUp(name []byte, l *Lookup) {
+	l.hasPlace, l.key = true, hashOf(name)
+	t.seek(l.key, name, &l.at)
+	l.Value, l.Found = l.at.value, l.at.found
+}
+
 // seek finds the place of an element. The argument at must be zero.
 func (t *tree) seek(key uint64, name []byte, at *place) {
 	n := &t.root
@@ -33,7 +51,20 @@ func (t *tree) seek(key uint64, name []byte, at *place) {
 		at.position += before
 		n = &n.children[child]
 	}
+	n.page.prefetch()
 	n.page.seek(key, name, at)
+}
+
+// prefetch loads a page into the CPU's cache. A search would wait for one cache line after the other, because each element's
+// header gives the position of the next. The result only keeps the compiler from removing the loads.
+//
+//go:noinline
+func (p page) prefetch() (sum byte) {
+	const cacheLineBytes = 64
+	for i := 0; i < min(len(p), maxPageBytes); i += cacheLineBytes {
+		sum += p[i]
+	}
+	return sum
 }
 
 // chooseChild returns the last child that does not begin after an element, and the number of elements before that child.

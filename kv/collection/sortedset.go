@@ -152,20 +152,38 @@ func (z *SortedSet) Scan(cursor uint64, count int, visit func(member, value stri
 // Set gives a member a score, which must not be NaN, and reports whether the member is new. Negative zero becomes zero,
 // as it does in the small sorted sets of Redis.
 func (z *SortedSet) Set(member []byte, score float64) (added bool) {
-	score = storedScore(score)
-	value := encodeScore(score)
-	old, found := z.index(member, value)
-	if found && Score(old) == score {
-		return false
+	var l Lookup
+	z.Find(member, &l)
+	z.SetFound(&l, member, score)
+	return !l.Found
+}
+
+// Find searches for a member, whose [Lookup.Value] is then the argument of [Score]. The argument l must be zero.
+func (z *SortedSet) Find(member []byte, l *Lookup) {
+	if z.byName == nil {
+		l.Value, l.Found = z.value(member)
+		return
 	}
-	if found {
-		z.remove(scoreKey(Score(old)), member)
+	z.byName.lookUp(member, l)
+}
+
+// SetFound is [SortedSet.Set] for the member that [SortedSet.Find] has searched for.
+func (z *SortedSet) SetFound(l *Lookup, member []byte, score float64) {
+	score = storedScore(score)
+	if l.Found && Score(l.Value) == score {
+		return
+	}
+	value := encodeScore(score)
+	if l.hasPlace {
+		z.byName.putAt(&l.at, l.key, member, value)
+	}
+	if l.Found {
+		z.remove(scoreKey(Score(l.Value)), member)
 	}
 	var at place
 	z.seek(scoreKey(score), member, &at)
 	z.replaceAt(&at, appendScoredHead(make([]byte, 0, maxHeadBytes), len(member)), member, value)
 	z.fitIndex()
-	return !found
 }
 
 func storedScore(score float64) float64 {
@@ -208,15 +226,14 @@ func (z *SortedSet) Load(member, value []byte) bool {
 	return true
 }
 
-// index and unindex update byName, if it exists, and return the member's previous value.
-
-func (z *SortedSet) index(member, value []byte) (old string, found bool) {
-	if z.byName == nil {
-		return z.value(member)
+// index adds a new member to byName, if that exists.
+func (z *SortedSet) index(member, value []byte) {
+	if z.byName != nil {
+		z.byName.put(hashOf(member), member, value)
 	}
-	return z.byName.put(hashOf(member), member, value)
 }
 
+// unindex removes a member from byName, if that exists, and returns the member's value.
 func (z *SortedSet) unindex(member []byte) (old string, found bool) {
 	if z.byName == nil {
 		return z.value(member)

@@ -113,8 +113,9 @@ func geoadd(c *call) {
 	for i, score := range scores {
 		member := o[3*i+2]
 		c.chargeLookup(len(member))
-		if old, found := index.Score(member); (found && !nx && old != score) || (!found && !xx) {
-			c.setScore(index, member, score)
+		var l collection.Lookup
+		if old, found := findScore(index, member, &l); (found && !nx && old != score) || (!found && !xx) {
+			c.setScore(index, &l, member, score)
 			changed++
 		}
 	}

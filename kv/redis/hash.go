@@ -59,14 +59,26 @@ var hashCommands = []*Command{
 		Usage: "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", Summary: "Iterates over a hash."},
 }
 
-// field returns the value of the field that the arguments "key field" name, or a default, and its hash.
-func (c *call) field(absent string) (hash *collection.Hash, value string, found bool) {
+// A hashField is the field that the arguments "key field" name.
+type hashField struct {
+	hash *collection.Hash
+	collection.Lookup
+}
+
+// field searches for that field.
+func (c *call) field() (f hashField) {
 	c.chargeLookup(len(c.args[2]))
-	hash = find[collection.Hash](c, c.args[1])
-	if value, found = hash.Get(c.args[2]); !found {
-		value = absent
+	f.hash = find[collection.Hash](c, c.args[1])
+	f.hash.Find(c.args[2], &f.Lookup)
+	return f
+}
+
+// number returns the text of the field's number, which is zero if the field is absent.
+func (f *hashField) number() string {
+	if !f.Found {
+		return "0"
 	}
-	return hash, value, found
+	return f.Value
 }
 
 func (c *call) putOptions(keepTTL bool) collection.PutOptions {
@@ -88,12 +100,12 @@ func (c *call) setFields(pairs ...[]byte) (added int) {
 	return added
 }
 
-// updateField stores a value for the arguments "key field", and keeps the TTL of the field. It overwrites hash.
-func (c *call) updateField(hash *collection.Hash, value []byte) {
+// updateField stores a value in a field, and keeps its TTL. It overwrites the field's hash.
+func (c *call) updateField(f *hashField, value []byte) {
 	c.charge(lookupSteps) // replicas count a second lookup of the key
-	hash = collection.Edit(hash, c.env.Undo)
+	hash := collection.Edit(f.hash, c.env.Undo)
 	c.chargeUpdate(len(c.args[2]) + len(value))
-	hash.Put(c.args[2], value, c.putOptions(true))
+	hash.PutFound(&f.Lookup, c.args[2], value, c.putOptions(true))
 	c.update(c.args[1], hash, c.command.Name)
 }
 
@@ -105,7 +117,7 @@ func hmset(c *call) {
 }
 
 func hsetnx(c *call) {
-	if _, _, found := c.field(""); found {
+	if c.field().Found {
 		c.out.Count(0)
 		return
 	}
@@ -136,10 +148,7 @@ func hmget(c *call) {
 	hget(c)
 }
 
-func hstrlen(c *call) {
-	_, value, _ := c.field("")
-	c.out.Count(len(value))
-}
+func hstrlen(c *call) { c.out.Count(len(c.field().Value)) }
 
 func hgetall(c *call) {
 	hash := findWhole[collection.Hash](c, c.args[1])
@@ -168,20 +177,20 @@ func hvals(c *call) {
 
 func hincrby(c *call) {
 	increment := c.integer(c.args[3])
-	hash, value, _ := c.field("0")
-	n, ok := ParseInt(value)
+	f := c.field()
+	n, ok := ParseInt(f.number())
 	c.require(ok, fieldNotAnInteger)
 	sum := n + increment
 	c.require((sum < n) == (increment < 0), Overflow)
-	c.updateField(hash, strconv.AppendInt(make([]byte, 0, len("-9223372036854775808")), sum, 10))
+	c.updateField(&f, strconv.AppendInt(make([]byte, 0, len("-9223372036854775808")), sum, 10))
 	c.out.Integer(sum)
 }
 
 func hincrbyfloat(c *call) {
 	increment := c.longDouble(string(c.args[3]), NotAFloat)
 	c.require(!increment.IsInf(), incrementNotFinite)
-	hash, value, _ := c.field("0")
-	sum := c.addLongDoubles(c.longDouble(value, fieldNotAFloat), increment)
-	c.updateField(hash, sum)
+	f := c.field()
+	sum := c.addLongDoubles(c.longDouble(f.number(), fieldNotAFloat), increment)
+	c.updateField(&f, sum)
 	c.out.Bulk(sum)
 }

@@ -92,11 +92,20 @@ func writeScoreAsText(c *call, value string) {
 	}
 }
 
+// findScore is like [collection.SortedSet.Score], and fills l for setScore.
+func findScore(z *collection.SortedSet, member []byte, l *collection.Lookup) (score float64, found bool) {
+	z.Find(member, l)
+	if l.Found {
+		score = collection.Score(l.Value)
+	}
+	return score, l.Found
+}
+
 // setScore charges twice, because a large sorted set holds a member by name and by score.
-func (c *call) setScore(z *collection.SortedSet, member []byte, score float64) {
+func (c *call) setScore(z *collection.SortedSet, l *collection.Lookup, member []byte, score float64) {
 	c.chargeUpdate(len(member))
 	c.chargeUpdate(len(member))
-	z.Set(member, score)
+	z.SetFound(l, member, score)
 }
 
 // zaddArgs are the arguments of ZADD, or of ZINCRBY, which Redis reads as ZADD INCR.
@@ -151,7 +160,8 @@ func zadd(c *call) {
 	for i := range scores {
 		member := a.pairs[2*i+1]
 		c.chargeLookup(len(member))
-		old, found := z.Score(member)
+		var l collection.Lookup
+		old, found := findScore(z, member, &l)
 		if (a.nx && found) || (a.xx && !found) {
 			continue
 		}
@@ -161,7 +171,7 @@ func zadd(c *call) {
 		}
 		allowed = !(found && ((a.gt && scores[i] <= old) || (a.lt && scores[i] >= old)))
 		if allowed && (!found || scores[i] != old) {
-			c.setScore(z, member, scores[i])
+			c.setScore(z, &l, member, scores[i])
 			changed++
 		}
 	}
