@@ -249,21 +249,25 @@ FILL = --mix fill --keys 3000000 --connections 16 --pipeline 64 --value-bytes 20
 FACTORS = 1,3,5
 BY_REDIS_BENCHMARK = bin/understudy bench --redis-server redis-server --redis-benchmark redis-benchmark $(FLAGS)
 
-AT_THE_LEADER = $(BY_REDIS_BENCHMARK) --replication-factor $(FACTORS) --partitions 1 --routing leader --keys 20000 --duration 2s
+IDLE_KEYS = 1000000
+AT_THE_LEADER = --replication-factor $(FACTORS) --partitions 1 --routing leader --idle-keys $(IDLE_KEYS) --rounds 2
+# Each turn is long enough for the servers to replace their logs.
+EVERYDAY = $(BY_REDIS_BENCHMARK) $(AT_THE_LEADER) --keys 20000 --duration 12s
 
-everyday: build ## measure the commands of queues, locks and counters with redis-benchmark
-	$(AT_THE_LEADER) --connections 50 --value-bytes 100 --pipeline 16 --mix put,counters,hashes,push,pop,range,scores,events,limiter
-	$(AT_THE_LEADER) --connections 50 --value-bytes 100 --mix jobs,format
-	$(AT_THE_LEADER) --connections 20 --value-bytes 100000 --mix put --keys 500
+everyday: build ## measure the commands of queues, locks and counters with redis-benchmark, beside IDLE_KEYS keys
+	$(EVERYDAY) --connections 50 --value-bytes 100 --pipeline 16 \
+		--mix put,counters,hashes,fields,members,push,pop,move,range,scores,ranks,events,limiter
+	$(EVERYDAY) --connections 50 --value-bytes 100 --mix jobs,format
+	$(EVERYDAY) --connections 20 --value-bytes 100000 --mix put --keys 500
 
 APPS = kv/internal/compat/apps
 
 $(APPS)/node_modules: $(APPS)/package-lock.json
 	cd $(APPS) && npm ci --ignore-scripts --no-audit --no-fund
 
-queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq in jobs per second; needs npm and Sidekiq, which make apps installs
-	bin/understudy bench --redis-server redis-server --replication-factor $(FACTORS) --partitions 1 --routing leader \
-		--connections 50 --keys 20000 --driver $(APPS)/queues/bullmq.js,$(APPS)/queues/sidekiq.rb $(FLAGS)
+queues: build $(APPS)/node_modules ## measure BullMQ and Sidekiq beside IDLE_KEYS keys; needs npm and Sidekiq, which make apps installs
+	bin/understudy bench --redis-server redis-server $(AT_THE_LEADER) \
+		--connections 50 --keys 60000 --driver $(APPS)/queues/bullmq.js,$(APPS)/queues/sidekiq.rb $(FLAGS)
 
 growth: build $(APPS)/node_modules ## measure 3, 4, 6 and 12 nodes, also with BullMQ, and draw a chart in bin/growth.svg; needs npm
 	bin/understudy bench growth --driver $(APPS)/queues/bullmq.js --chart bin/growth.svg $(FLAGS)

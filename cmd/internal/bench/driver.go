@@ -21,7 +21,7 @@ type driverReport struct {
 }
 
 // prepareDriver is like [prepareGenerator], for a program that runs a real application at the node of the first route.
-// The help of "bench" describes its protocol. Each turn begins with an empty server, and lasts until all jobs are done.
+// The help of "bench" describes its protocol. Each turn begins with only the idle keys, and lasts until all jobs are done.
 func prepareDriver(ctx context.Context, t *target, routes []route, w workload, _ time.Duration) (func() (turn, error), error) {
 	if err := t.flush(ctx); err != nil {
 		return nil, err

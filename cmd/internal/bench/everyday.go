@@ -26,10 +26,14 @@ const pushCommand = "LPUSH list VALUE"
 var everydayLoads = []everydayLoad{
 	{mix: "counters", command: "INCR counter:__rand_int__"},
 	{mix: "hashes", command: "HSET hash:__rand_int__ state __rand_int__ data VALUE tries __rand_int__"},
+	{mix: "fields", command: "HINCRBY hash field:__rand_int__ 1"},
+	{mix: "members", command: "SADD set member:__rand_int__"},
 	{mix: "push", command: pushCommand},
 	{mix: "pop", command: "RPOP list", elements: func(requests int) int { return requests }},
+	{mix: "move", command: "LMOVE list {list}:active RIGHT LEFT", elements: func(requests int) int { return requests }},
 	{mix: "range", command: "LRANGE list 0 99", elements: func(int) int { return 100 }},
 	{mix: "scores", command: "ZADD scores __rand_int__ member:__rand_int__"},
+	{mix: "ranks", command: "ZINCRBY scores 1 member:__rand_int__"},
 	{mix: "events", command: "XADD events MAXLEN ~ 10000 * data VALUE"},
 	{mix: "limiter", command: "1 limit:__rand_int__ 60000", script: `
 		local n = redis.call('INCR', KEYS[1])
@@ -78,8 +82,8 @@ func (l *everydayLoad) words(valueBytes int) []string {
 	return append([]string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(l.script)))}, words...)
 }
 
-// prepare is like [prepareRedisBenchmark]. Each turn begins with an empty server, so that no snapshot has to write what
-// earlier loads have left.
+// prepare is like [prepareRedisBenchmark]. Each turn begins with only the idle keys, so that no snapshot has to write
+// what earlier loads have left.
 func (l *everydayLoad) prepare(ctx context.Context, t *target, address string, w workload, d time.Duration) (func() (turn, error), error) {
 	if err := t.flush(ctx); err != nil {
 		return nil, err

@@ -19,6 +19,7 @@ type workload struct {
 	Pipeline    int    `json:"pipeline"`
 	ValueBytes  int    `json:"valueBytes"`
 	Keys        int    `json:"keys"`
+	IdleKeys    int    `json:"idleKeys,omitempty"`
 
 	redisBenchmark string // the binary that generates the load, or empty for the built-in generator
 	driver         string // the program that runs Keys jobs instead, or empty
@@ -28,11 +29,15 @@ type workload struct {
 }
 
 func (w workload) String() string {
-	if w.driver != "" {
-		return fmt.Sprintf("%s, concurrency: %d, jobs: %d", w.Mix, w.Connections, w.Keys)
+	idle := ""
+	if w.IdleKeys > 0 {
+		idle = fmt.Sprintf(", idle keys: %d", w.IdleKeys)
 	}
-	return fmt.Sprintf("%s, connections: %d, in flight: %d, value: %v, keys: %d",
-		w.Mix, w.Connections, w.Pipeline, ByteSize(w.ValueBytes), w.Keys)
+	if w.driver != "" {
+		return fmt.Sprintf("%s, concurrency: %d, jobs: %d%s", w.Mix, w.Connections, w.Keys, idle)
+	}
+	return fmt.Sprintf("%s, connections: %d, in flight: %d, value: %v, keys: %d%s",
+		w.Mix, w.Connections, w.Pipeline, ByteSize(w.ValueBytes), w.Keys, idle)
 }
 
 // The mixes that write to one collection or channel, as redis-benchmark does.

@@ -27,6 +27,7 @@ type keyWriter struct {
 	tls        *tls.Config
 	next       int
 	password   []byte
+	database   int
 	numbers    []int                   // the numbers of the keys; nil for 0 to keys-1
 	command    func(number int) []byte // unless nil, it replaces the SET
 }
@@ -63,6 +64,11 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 	c, err := processes.DialAs(ctx, address, f.tls, f.password)
 	if err != nil {
 		return err
+	}
+	if f.database != 0 {
+		if _, err := c.Ask("SELECT " + strconv.Itoa(f.database)); err != nil {
+			return err
+		}
 	}
 	value := randomValue(f.valueBytes)
 	batch := max(1, min(fillBatch, mib/f.valueBytes))

@@ -34,6 +34,9 @@ type Cell struct {
 	// BusiestCPU is the CPU time of the busiest process, in microseconds per operation. It limits the throughput of a
 	// cluster whose nodes have their own machines.
 	BusiestCPU float64 `json:"busiestCpuMicrosPerOp,omitempty"`
+	// Written is the number of bytes per operation that the process with the most disk writes has written, by the kernel's
+	// count. It is zero unless the benchmark has started the server on Linux.
+	Written float64 `json:"writtenBytesPerOp,omitempty"`
 	// BusyTurns counts the turns after which the server did not become idle.
 	BusyTurns int `json:"busyTurns,omitempty"`
 }
@@ -108,6 +111,7 @@ func (s contender) cell(turns []turn) Cell {
 		c.P50, c.P99 = all.p50/float64(len(turns)), all.p99/float64(len(turns))
 	}
 	c.BusiestCPU = all.busiestCPU / float64(all.operations) * 1e6
+	c.Written = float64(all.written) / float64(all.operations)
 	if len(all.latencies) >= 1000 {
 		c.P999 = quantile(all.latencies, 0.999)
 	}
@@ -121,6 +125,7 @@ func sumTurns(turns []turn) (all turn) {
 		all.took += t.took
 		all.cpu += t.cpu
 		all.busiestCPU += t.busiestCPU
+		all.written += t.written
 		all.p50 += t.p50
 		all.p99 += t.p99
 		all.generatorCPU += t.generatorCPU
@@ -272,7 +277,8 @@ func (t *benchTable) printConditions(c Conditions) {
 	}
 	fmt.Fprintln(t.out, ".")
 	fmt.Fprintln(t.out, "CPU is in seconds per 100,000 operations, for all of a server's processes and for the generator.")
-	fmt.Fprintln(t.out, "The last column is the CPU time of the server's busiest process, in microseconds per operation.")
+	fmt.Fprintln(t.out, "Busiest is the CPU time of the server's busiest process, in microseconds per operation.")
+	fmt.Fprintln(t.out, "Written is the number of bytes per operation that one of its processes wrote to the disk.")
 	if t.libraries {
 		fmt.Fprintln(t.out, "A client library has a caller for each connection. The callers share a client (one), or each have their own (many).")
 		fmt.Fprintln(t.out, "Only the routing replica gives up linearizable reads. Each ratio is relative to the most similar row without a ratio.")
@@ -297,17 +303,17 @@ func (t *benchTable) rows(cells []Cell) {
 }
 
 func (t *benchTable) printComparison(cells []Cell) {
-	const line = "  %-*s  %-8s %7s %17v %7s %7s %8s %8s %19v %9s %8s\n"
+	const line = "  %-*s  %-8s %7s %17v %7s %7s %8s %8s %19v %9s %8s %8s\n"
 	width := len("server")
 	for _, c := range cells {
 		width = max(width, len(c.sideName()))
 	}
 	fmt.Fprintf(t.out, "\n%v\n", cells[0].workload)
-	fmt.Fprintf(t.out, line, width, "server", "routing", "op/s", "ratio", "p50 ms", "p99 ms", "p99.9 ms", "CPU", "CPU ratio", "generator", "busiest")
+	fmt.Fprintf(t.out, line, width, "server", "routing", "op/s", "ratio", "p50 ms", "p99 ms", "p99.9 ms", "CPU", "CPU ratio", "generator", "busiest", "written")
 	for _, c := range cells {
 		fmt.Fprintf(t.out, line, width, c.sideName(), c.Routing, figure("%.0f", c.PerSecond), c.Ratio,
 			figure("%.2f", c.P50), figure("%.2f", c.P99), figure("%.2f", c.P999),
-			figure("%.2f", c.CPU), c.CPURatio, figure("%.2f", c.GeneratorCPU), figure("%.2f", c.BusiestCPU))
+			figure("%.2f", c.CPU), c.CPURatio, figure("%.2f", c.GeneratorCPU), figure("%.2f", c.BusiestCPU), figure("%.0f", c.Written))
 	}
 	for _, c := range cells {
 		if c.Client == "" && c.CPU > 0 && c.GeneratorCPU > c.CPU {

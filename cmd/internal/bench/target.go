@@ -32,9 +32,11 @@ type target struct {
 	sharded   bool              // it supports CLUSTER NODES
 	forwards  bool              // any node answers for any key
 	processes []*processes.Conn // for INFO: a connection to each process that answers it
+	pids      []int             // the ID of each of these processes, if the benchmark has started them
 	used      []float64         // each process's CPU seconds at the last call of activity
 
 	benchmarkValueBytes int // the size of the values that redis-benchmark has filled it with, or zero
+	hasIdleKeys         bool
 }
 
 // facts are the properties of a target that decide whether a comparison is fair. A zero value means unknown.
@@ -99,6 +101,7 @@ func (t *target) watch(ctx context.Context) {
 		addresses = nodes.addresses
 	}
 	var watched []*processes.Conn
+	var pids []int
 	seen := map[[2]string]bool{}
 	for _, address := range addresses {
 		c, err := processes.DialAs(ctx, address, t.tls, t.password)
@@ -113,9 +116,20 @@ func (t *target) watch(ctx context.Context) {
 		if id := [2]string{host, processes.InfoField(info, "process_id")}; !seen[id] { // the nodes of dev share a process
 			seen[id] = true
 			watched = append(watched, c)
+			if pid, err := strconv.Atoi(id[1]); err == nil && t.stop != nil {
+				pids = append(pids, pid)
+			}
 		}
 	}
-	t.processes, t.Processes = watched, len(watched)
+	t.processes, t.pids, t.Processes = watched, pids, len(watched)
+}
+
+// written returns how many bytes each process has written to the disk, including its exited child processes.
+func (t *target) written() (bytes []int64) {
+	for _, pid := range t.pids {
+		bytes = append(bytes, processes.Written(pid))
+	}
+	return bytes
 }
 
 // activity returns the CPU seconds that the target has used, including its exited child processes. It also reports
@@ -158,6 +172,9 @@ const (
 // awaitIdle waits until the target has finished its background work, and reports whether that happened within the
 // timeout. It also returns the target's total CPU seconds.
 func (t *target) awaitIdle(ctx context.Context, timeout time.Duration) (cpu float64, idle bool, err error) {
+	if t.hasIdleKeys && t.cluster != nil {
+		sleep(ctx, idleCompactionDelay)
+	}
 	cpu, _, err = t.activity()
 	for end := time.Now().Add(timeout); err == nil && time.Now().Before(end); {
 		sleep(ctx, idleWindow)
@@ -254,7 +271,7 @@ func (t *target) follower(leader string) string {
 	return t.addresses[(slices.Index(t.addresses, leader)+1)%len(t.addresses)]
 }
 
-// flush deletes all keys of a target that was started for the benchmark.
+// flush deletes all keys of a target that was started for the benchmark, except for its idle keys.
 func (t *target) flush(ctx context.Context) error {
 	if t.stop == nil {
 		return errors.New("only a server that the benchmark has started may be emptied")
@@ -265,7 +282,7 @@ func (t *target) flush(ctx context.Context) error {
 	}
 	defer c.Close()
 	t.benchmarkValueBytes = 0
-	if err := c.Do(commandOf("FLUSHALL"), 1); err != nil {
+	if err := c.Do(commandOf("FLUSHDB"), 1); err != nil {
 		return err
 	}
 	_, _, err = t.awaitIdle(ctx, idleTimeout)

@@ -47,6 +47,7 @@ type Throughput struct {
 	Mixes       []string
 	Pipeline    int
 	Keys        int
+	IdleKeys    int
 	ValueBytes  int
 	Duration    time.Duration
 	Rounds      int
@@ -142,7 +143,11 @@ func (f *Throughput) Measure(ctx context.Context, out, progress io.Writer) error
 		}
 	}
 	table := &benchTable{out: out, json: f.JSON, compares: f.Compares(), libraries: f.UsesLibraries()}
-	if err := b.run(ctx, f.workloads(), table); err != nil || f.Chart == "" {
+	workloads := f.workloads()
+	for i := range workloads {
+		workloads[i].IdleKeys = f.IdleKeys
+	}
+	if err := b.run(ctx, workloads, table); err != nil || f.Chart == "" {
 		return err
 	}
 	return os.WriteFile(f.Chart, chart(table.printed), 0o644)

@@ -103,6 +103,9 @@ func (b *benchRun) run(ctx context.Context, workloads []workload, table *benchTa
 		}
 	}
 	table.begin(b.conditions())
+	if err := b.addIdleKeys(ctx, workloads[0].IdleKeys); err != nil {
+		return err
+	}
 	filled := 0 // the size of the values in the servers
 	for i, w := range workloads {
 		if w.Mix == FillMix || w.redisBenchmark != "" || w.driver != "" {
@@ -178,6 +181,7 @@ type turn struct {
 	p50, p99     float64 // in milliseconds, if redis-benchmark has measured the latencies
 	cpu          float64 // the target's CPU seconds, including the background work after the turn
 	busiestCPU   float64 // the CPU seconds of its busiest process
+	written      int64   // the most bytes that one of its processes has written to the disk
 	generatorCPU float64
 	idle         bool // whether the background work ended before the next turn
 }
@@ -202,7 +206,7 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 	if err != nil {
 		return t, err
 	}
-	used, own := s.used, ownCPU()
+	used, written, own := s.used, s.written(), ownCPU()
 	if t, err = drive(); err != nil {
 		return t, err
 	}
@@ -211,6 +215,9 @@ func (s side) turn(ctx context.Context, w workload, d time.Duration) (t turn, er
 	t.cpu, t.idle = after-before, idle
 	for i := range used {
 		t.busiestCPU = max(t.busiestCPU, s.used[i]-used[i])
+	}
+	for i, total := range s.written() {
+		t.written = max(t.written, total-written[i])
 	}
 	if err == nil && w.Mix == FillMix {
 		err = s.flush(ctx)

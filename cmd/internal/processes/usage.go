@@ -76,7 +76,14 @@ func (p *Cluster) ProcIO(i int, counter string) int64 {
 	if cmd == nil {
 		return 0
 	}
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", cmd.Process.Pid))
+	return procIO(cmd.Process.Pid, counter)
+}
+
+// Written is like [Cluster.Written], for any process on this machine.
+func Written(pid int) int64 { return procIO(pid, "write_bytes") }
+
+func procIO(pid int, counter string) int64 {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", pid))
 	n, _ := strconv.ParseInt(InfoField(string(text), counter), 10, 64)
 	return n
 }

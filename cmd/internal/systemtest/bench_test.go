@@ -15,6 +15,7 @@ import (
 	"github.com/understudy-kv/understudy/cmd/internal/bench/benchtest"
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/cli/clitest"
+	"github.com/understudy-kv/understudy/cmd/internal/processes"
 )
 
 // benchmark runs a bench subcommand in this process, and returns its output. The nodes run in their own processes.
@@ -85,6 +86,22 @@ func TestBenchWorkerFillAndRedisBenchmark(t *testing.T) {
 	}
 	if code, _, errs := understudy(t, "bench", "--mix", "fill", "--addr", "127.0.0.1:1"); code == cli.ExitOK || !strings.Contains(errs, "deletes all keys") {
 		t.Errorf("a fill of a running server exits with %d: %s", code, errs)
+	}
+}
+
+func TestBenchIdleKeys(t *testing.T) {
+	t.Setenv("UNDERSTUDY_ELECTION_TIMEOUT", "300ms")
+	const flags = "--idle-keys 300 --mix put --partitions 1 --replication-factor 1 --connections 2 --keys 50 --duration 20ms --json"
+	cells := clitest.JSONLines[bench.Cell](t, benchmark(t, strings.Fields(flags)...))
+	if len(cells) != 1 || cells[0].IdleKeys != 300 || cells[0].Operations == 0 {
+		t.Fatalf("measured %+v", cells)
+	}
+	if processes.Written(os.Getpid()) > 0 && cells[0].Written < float64(cells[0].ValueBytes) { // not every system counts writes
+		t.Errorf("a write of %d bytes was counted as %.0f", cells[0].ValueBytes, cells[0].Written)
+	}
+	code, _, errs := understudy(t, "bench", "--idle-keys", "1", "--addr", "127.0.0.1:1")
+	if code != cli.ExitUsage || !strings.Contains(errs, "omit --addr") {
+		t.Errorf("idle keys on a running server exit with %d: %s", code, errs)
 	}
 }
 

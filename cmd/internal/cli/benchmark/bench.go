@@ -89,11 +89,12 @@ leaves those keys there. 'understudy help bench workloads' describes each load's
 		"lmove, job, worker, fill, or percentages of gets and puts such as 95/5")
 	flags.IntVar(&f.Pipeline, "pipeline", 1, "number of commands that a connection sends before it waits for replies")
 	flags.IntVar(&f.Keys, "keys", 100_000, "number of keys; the default is reduced if the data would exceed 64 MiB")
+	flags.IntVar(&f.IdleKeys, "idle-keys", 0, "number of keys of 100 bytes that each server holds in database 1, and that no load touches")
 	flags.IntVar(&f.ValueBytes, "value-bytes", 256, "value size in bytes")
 	flags.DurationVar(&f.Duration, "duration", 5*time.Second, "measurement time for each row of the report")
 	flags.IntVar(&f.Rounds, "rounds", 4, "number of turns that a comparison divides --duration into")
 	flags.StringVar(&f.Chart, "chart", "", "SVG `file` to write a chart of a comparison to")
-	cli.NotFromEnvironment(flags, "chart", "against", "redis-server", "redis-benchmark", "driver", "nodes")
+	cli.NotFromEnvironment(flags, "chart", "against", "redis-server", "redis-benchmark", "driver", "nodes", "idle-keys")
 	f.addClientFlags(flags)
 	f.common.addProgram(cmd)
 	f.common.addCommon(cmd)
@@ -145,6 +146,7 @@ func (f *benchFlags) validate() error {
 		f.validateLoad(),
 		checkNumbers("pipeline", 1, unlimited, f.Pipeline),
 		checkNumbers("keys", 1, unlimited, f.Keys),
+		checkNumbers("idle-keys", 0, unlimited, f.IdleKeys),
 		checkNumbers("value-bytes", 1, cli.MiB, f.ValueBytes),
 		checkNumbers("connections", 1, 10_000, f.Connections...),
 		checkNumbers("rounds", 1, 1000, f.Rounds),
@@ -165,6 +167,8 @@ func (f *benchFlags) validateLoad() error {
 	switch {
 	case running && slices.Contains(f.Mixes, bench.FillMix):
 		return errors.New("--mix fill deletes all keys, so it cannot be used with --addr or --against")
+	case f.IdleKeys > 0 && (running || f.StartRival != nil):
+		return errors.New("--idle-keys needs Redis or Understudy servers that the benchmark starts: omit --addr and --against")
 	case running && slices.Contains(f.Routings, bench.Follower):
 		return errors.New("--routing follower cannot be used with --addr or --against: give a follower's address instead")
 	case len(f.Drivers) > 0:

@@ -23,8 +23,13 @@ own. With --reads sequential, each caller reads in its own session, and the repo
 routing replica. With --client redis,go, Redis connections run the same load in turns with it.
 
 With --redis-benchmark, there are also mixes for the work of queues, locks and counters. Each
-begins with empty servers: counters (INCR), hashes (HSET of three fields), push, pop and range
-(one list), scores (ZADD), events (XADD with MAXLEN), and the scripts limiter, jobs and format.
+begins with empty servers: counters (INCR), hashes (HSET of three fields), fields (HINCRBY in
+one hash), members (SADD), push, pop, move and range (lists), scores (ZADD), ranks (ZINCRBY),
+events (XADD with MAXLEN), and the scripts limiter, jobs and format.
+
+With --idle-keys, each server first gets keys in database 1, which stay when it is emptied.
+A server writes them again whenever it replaces its log, so they show what a write costs
+beside real data. Choose turns with at least as many writes as there are idle keys.
 
 With --driver, a program runs a real job queue on empty servers, and an operation is one
 job. Its arguments are a port of 127.0.0.1, --connections as its concurrency, and --keys as
