@@ -153,12 +153,13 @@ func TestMirrorAnswersSessionsFromMemory(t *testing.T) {
 	expect("a closed mirror", false, "[1 true <nil>]", list(s.GetString(ctx, "{m}a"))...)
 }
 
-// Either mirror may lag behind the other, but no session may read an older value than one of them has reported.
+// The wide mirrors lag behind the narrow mirror, but no session may read an older value than the narrow mirror has reported.
 func TestReadUnderOverlappingMirrors(t *testing.T) {
 	c, traces := connectWithHook(t)
 	ctx, writer := soon(t), connect()
-	wide, narrow := openMirror(t, c, "{m}"), openMirror(t, c, "{m}a")
-	loops := []*changeLoop{followChanges(t, wide), followChanges(t, narrow)}
+	first := openMirror(t, c, "{m}")
+	changes := followChanges(t, openMirror(t, c, "{m}a"))
+	last := openMirror(t, c, "{m}", client.MaxMemory(1000))
 	read := func(when, want string) (fromMemory bool) {
 		t.Helper()
 		if got, _, err := c.Session(client.SessionConfig{}).GetString(ctx, "{m}a"); got != want {
@@ -171,20 +172,20 @@ func TestReadUnderOverlappingMirrors(t *testing.T) {
 		return all[0].Attempts == 0
 	}
 	traces.take()
-	for n := range 60 {
+	for n := range 10 {
 		value := strconv.Itoa(n)
+		time.Sleep(30 * time.Millisecond)    // all mirrors now wait for a notice
+		must(writer.Set(ctx, "{m}b", value)) // the wide mirrors read this, and then pause
 		must(writer.Set(ctx, "{m}a", value))
-		loops[n/2%2].await(map[string]string{"{m}a": value})
+		changes.await(map[string]string{"{m}a": value})
 		read("after a change", value)
 	}
 
-	last := openMirror(t, c, "{m}", client.MaxMemory(1000))
 	must(writer.Set(ctx, "{m}long", strings.Repeat("x", 1000)))
 	followChanges(t, last).expectEnd(client.ErrMirrorTooLarge)
-	loops[1].await(map[string]string{"{m}a": "59"})
-	wide.Close()
+	first.Close()
 	traces.take()
-	if !read("after the other mirrors have ended", "59") {
+	if !read("after the other mirrors have ended", "9") {
 		t.Error("the remaining mirror has not answered")
 	}
 }
