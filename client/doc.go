@@ -69,6 +69,10 @@
 // With [Config.User], the client has the permissions of a Redis user and cannot control the cluster. See [ErrLogin] and
 // [ErrPermission].
 //
+// The subscriptions of such a client never slow publishers down. If the client keeps taking over 10 ms to acknowledge
+// messages, PUBLISH omits it from the number of receivers. If one of its scripts uses a subscriber count, that script
+// runs as work across partitions, with that cost and those limits, even in a cluster with one partition.
+//
 // # Tracing
 //
 // [Config.Hook] sees each command with its context, attempts and outcome.

@@ -97,4 +97,7 @@
 //
 // A node can also lose its last space: to another program, to deletions that free nothing, to a leader of an earlier release, or
 // to commands of megabytes that are logged at the same moment. It then stays behind until the volume has more space.
+//
+// Even an empty partition takes space. It stores its recently removed keys for WATCH, and about 32 bytes for each write session
+// and large command of the last ten minutes.
 package space
