@@ -152,4 +152,22 @@
 // times the latency of its fastest write. Such a wait normally lasts about 10 ms at most. With at least 16 writers, but fewer
 // than about 16 for each partition, the router also waits until seven eighths of the writers have sent their next write. That
 // wait may last six times the latency of the fastest partition, up to 100 ms.
+//
+// # Series of reads
+//
+// If a series of reads meets a long value, a changed key or a partition without a leader, it is divided into separate calls.
+//
+// # Detours
+//
+// A router that has found the leader through package detour keeps that route until the leader answers directly. It tries the
+// route again in its next search.
+//
+// # Mirrors
+//
+// Each change costs the leader a page for every mirror of its prefix. If there are many mirrors, a page with changes therefore
+// tells its mirror how long to pause before the next read.
+//
+// The router applies a long update of a mirror in slices, between its other calls. Meanwhile sessions read from replicas, and
+// watchers wait. A session that is ahead of a mirror, other than by reading that mirror, waits for the next page if the leader is
+// near, and otherwise reads from a replica.
 package router

@@ -32,4 +32,16 @@
 // a call into operations of single partitions.
 //
 // docs/internals/moving-keys.md explains how keys move between stores when the partition count changes.
+//
+// A recovery issues a new master epoch, because the stores may hold the epoch of a cluster map that was lost.
+//
+// # Details of rounds
+//
+// The oldest call of a round always runs to its end. The other calls share limited time: see kv/internal/coordinator/shares.go.
+//
+// A round whose scripts call TIME ends every step with ReserveTime. That operation locks the partition's last result of TIME,
+// and replaces it with the round's last result. If the partition's result was later, the next attempt continues from that time.
+//
+// If a script needs subscriber counts, the coordinator guesses that each count is zero, asks for the counts while its steps are
+// under way, and runs the script again.
 package store

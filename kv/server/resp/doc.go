@@ -83,4 +83,15 @@
 //	router.Invalid      ERR          can never take effect
 //
 // docs/use/redis.md lists the commands and how they differ from Redis.
+//
+// # Abandoned connections
+//
+// A client's host also acknowledges bytes for a connection that its library has abandoned. The front end therefore drops the
+// receipt of a pop, so that the element returns to its list, in three cases (see Server.doubts):
+//
+//   - The node has lost the role of the master, other than in a planned switch.
+//   - The node has gone out of service since the pop was submitted.
+//   - The node was paused or cut off since the pop was submitted, and the client has closed its side of the connection.
+//
+// For ten seconds after a pause or a network partition, a master reads the newest map before it reports itself as the master.
 package resp
