@@ -105,6 +105,15 @@ func (s *Store) Work() uint64 { return s.work }
 // stepsPerOperation is about what a typed operation costs.
 const stepsPerOperation = 32
 
+// workOf returns what a command adds to [Store.Work]. A restart runs a whole script again, where Redis replays only its effects.
+// A script's steps therefore count twice, which keeps a log of scripts as quick to replay as Redis's.
+func workOf(ops []Op, steps uint64) uint64 {
+	if HasScript(ops) {
+		steps *= 2
+	}
+	return uint64(len(ops)) + steps/stepsPerOperation
+}
+
 // Steps returns the work of all Redis commands since the store was created or loaded, including reads: see
 // [redis.MaxSteps].
 func (s *Store) Steps() uint64 { return s.steps }
@@ -171,7 +180,7 @@ func (s *Store) Apply(stamp uint64, command []byte) []byte {
 	// Hashing comes first, because it loads the command into the CPU's cache faster than decoding does.
 	hash := mix.Bytes(mix.Word(s.hash, stamp), command)
 	reply := s.execute(command)
-	s.work += uint64(len(s.command.Ops)) + (s.steps-steps)/stepsPerOperation
+	s.work += workOf(s.command.Ops, s.steps-steps)
 	s.hash = hash
 	if s.level < LargeLevel {
 		s.hash = mix.Bytes(s.hash, reply)

@@ -36,10 +36,10 @@ const entryOverhead = 64
 // operationWeight is how many bytes an operation counts towards the next snapshot, in addition to its data. A higher weight
 // makes every write pay for more bytes of snapshot, and a lower weight makes a restart replay for longer.
 //
-// The weight follows from three measured costs. Applying an operation takes about 250 ns (BenchmarkEverydayCommands in kv/store).
-// Writing a byte of a snapshot takes about 2 ns, and loading it 3 ns (BenchmarkSnapshotNext and BenchmarkLoader). Snapshots thus
-// add about a fifth to the cost of an operation. Replaying the longest log takes about three times as long as loading its
-// snapshot, which keeps a restart as quick as that of a Redis whose log is about to be rewritten.
+// The weight follows from costs that were measured on an AMD EPYC core. Applying an operation takes about 400 ns
+// (BenchmarkEverydayCommands in kv/store), and writing a byte of a snapshot 2.4 ns (BenchmarkSnapshotNext). So the weight adds a
+// seventh to the cost of an operation. A restart replays for at most 400/24, or 17 ns, for each byte of the snapshot. That is
+// about what Redis needs for each byte of its own log, which also grows as long as its snapshot.
 const operationWeight = 24
 
 // operations returns how many operations were applied since the last capture began.

@@ -79,7 +79,7 @@ Sessions:
   - rule: Session reads continue without a leader.
     mutants: [S11, S20]
   - rule: Session reads find the quickest replica, and spread over equal replicas.
-    mutants: [QR01, QR02, QR03, QR04, QR05]
+    mutants: [QR01, QR02, QR03, QR04, QR05, QR06]
   - rule: A connection's own write orders its later reads, in all partitions.
     mutants: [V02]
   - rule: WATCH records no version newer than what the connection then reads.
@@ -2364,6 +2364,14 @@ Memory and eviction:
   bug: a node asks for snapshots whatever their size
   checks: [TestWriteCostDoesNotGrowWithState]
   package: kv/node
+- id: WC01
+  bug: an operation weighs so much that small writes rewrite idle data again and again
+  checks: [TestSmallWritesCostLittleBesideIdleData]
+  package: kv/node
+- id: WC02
+  bug: a leader releases entries that a follower still lacks, although it has memory for them
+  checks: [TestEntriesLeaveMemoryOnceAllMembersHaveThem]
+  package: raft/peer
 
 # Numbered databases
 - id: DB01

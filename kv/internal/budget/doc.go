@@ -19,6 +19,8 @@
 //	Waiting      The leader answers Overloaded, and the router retries. Short commands have a reserve of 0.5 MiB.
 //	Buffer       The journal starts another record.
 //
+// Below these limits, a replica releases the long entries that all members have, except for a tail of the log.
+//
 // Entries leave memory before they leave the disk, or a full node would write 205 MiB of snapshots for every 20 MiB of large
 // values. The journal remembers the offset and a checksum of each long entry, and loads its data again for followers, backups and
 // compactions. A wrong checksum stops the node, and the next start repairs the damage. If the journal exceeds 16 MiB at startup,
