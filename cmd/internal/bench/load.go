@@ -66,7 +66,7 @@ func (f *keyWriter) drive(ctx context.Context, address string, taken *atomic.Int
 		return err
 	}
 	if f.database != 0 {
-		if _, err := c.Ask("SELECT " + strconv.Itoa(f.database)); err != nil {
+		if err := c.Do(commandOf("SELECT", strconv.Itoa(f.database)), 1); err != nil {
 			return err
 		}
 	}
