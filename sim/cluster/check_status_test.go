@@ -103,14 +103,18 @@ func TestLogNotCompacted(t *testing.T) {
 			if report := r.execute(nil); report.Verdict != check.Pass {
 				t.Fatal(report)
 			}
-			for range 40 { // idle nodes may have compacted everything, and a log may be as long as its snapshot
-				r.checkProgress()
+			// A log may be as long as its snapshot, and may just have been replaced. So the checks see it at several lengths.
+			for range 6 {
+				r.plan.Limits = small
+				for range 15 {
+					r.checkProgress()
+				}
+				r.checkConvergence()
+				r.checkQuiesced()
+				r.plan.Limits = c.allow
+				r.checkJournals()
+				r.checkStatus()
 			}
-			r.checkConvergence()
-			r.checkQuiesced()
-			r.plan.Limits = c.allow
-			r.checkJournals()
-			r.checkStatus()
 			told := func(v check.Violation) bool { return v.Check == c.rule && strings.Contains(v.Text, c.want) }
 			if (c.rule == "" && len(r.violations) > 0) || (c.rule != "" && !slices.ContainsFunc(r.violations, told)) {
 				t.Errorf("want a complaint of %q with %q, not %v", c.rule, c.want, r.violations)
