@@ -39,9 +39,11 @@ type Status struct {
 	// Work counts the operations that the state machine has applied since it was loaded. A long command counts as several.
 	Work uint64
 	// CommitWait is how long a leader's first uncommitted entry has waited, or zero. For a leader that has not committed yet, it
-	// counts from the loss of the last leader that did.
+	// counts from the start of the Outage.
 	CommitWait time.Duration
-	Mirrors    Mirrors
+	// Outage is how long ago a new leader's group last had a lasting leader. It is zero from two seconds after the leader's first commit.
+	Outage  time.Duration
+	Mirrors Mirrors
 }
 
 // Mirrors describes what a leader keeps for the mirrors that follow it.
@@ -160,6 +162,7 @@ func (s Status) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 121, s.CallRate)
 	b = field.AppendNumber(b, 122, s.Work)
 	b = field.AppendNumber(b, 123, uint64(s.CommitWait))
+	b = field.AppendNumber(b, 124, uint64(s.Outage))
 	b = field.AppendNumber(b, 130, s.Summary.LibraryBytes)
 	b = field.AppendNumber(b, 140, s.Mirrors.Prefixes)
 	b = field.AppendNumber(b, 141, s.Mirrors.Bytes)
@@ -269,6 +272,8 @@ func DecodeStatus(b []byte) (Status, error) {
 			s.Work = d.Uint()
 		case 123:
 			s.CommitWait = time.Duration(min(d.Uint(), math.MaxInt64))
+		case 124:
+			s.Outage = time.Duration(min(d.Uint(), math.MaxInt64))
 		case 130:
 			s.Summary.LibraryBytes = d.Uint()
 		case 140:

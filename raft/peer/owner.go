@@ -103,6 +103,7 @@ func (p *Peer) statusResponse(query string, now time.Duration) message.Status {
 	}
 	if s.Raft.Role == raft.Leader {
 		s.Report, s.CommitWait = p.machine.Report(query, now), p.reportedCommitWait(now)
+		s.Outage = p.outage.length(now)
 	}
 	return s
 }

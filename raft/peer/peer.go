@@ -73,7 +73,7 @@ type Peer struct {
 
 	memberTable  memberTable
 	leadingSince time.Duration // when the replica last began or ceased to lead
-	leaderlessAt time.Duration // when the replica first lacked a leader after its last commit, or zero
+	outage       outage
 
 	applied      raft.Index // the newest entry that the state machine holds
 	appliedStamp raft.Stamp // the stamp of that entry

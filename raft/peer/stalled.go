@@ -92,24 +92,6 @@ func (p *Peer) commitWait(now time.Duration) time.Duration {
 	return now - p.lags.uncommittedAt
 }
 
-// noteLeaderless updates Peer.leaderlessAt after a step, given the previous commit index.
-func (p *Peer) noteLeaderless(commit raft.Index) {
-	if p.status.Commit != commit {
-		p.leaderlessAt = 0
-	} else if p.status.Leader == raft.None && p.leaderlessAt == 0 {
-		p.leaderlessAt = p.input.Now
-	}
-}
-
-// reportedCommitWait includes the elections before a new leader's first commit. Over very slow links, each leader is deposed
-// before it commits, so that none of them waits for long.
-func (p *Peer) reportedCommitWait(now time.Duration) time.Duration {
-	if p.leaderlessAt != 0 && p.status.Commit < p.status.Last {
-		return now - p.leaderlessAt
-	}
-	return p.commitWait(now)
-}
-
 // checkReturns follows each stalled voter until it has caught up.
 func (p *Peer) checkReturns() {
 	l, now := &p.lags, p.input.Now

@@ -83,7 +83,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	p.ctx = nil
 	commit := p.status.Commit
 	p.replica.FillStatus(&p.status)
-	p.noteLeaderless(commit)
+	p.outage.note(p.input.Now, p.status.Commit != commit, p.status.Leader != raft.None)
 	p.memory.log, p.memory.proposed = p.replica.LogMemory(), 0
 	if p.status.Role != role {
 		p.dropOutdated()

@@ -135,7 +135,21 @@ const maxCommitWait = 5 * time.Second
 
 func (v View) cannotCommit(p int) bool {
 	id, leader := v.survey().Leader(p)
-	return leader.CommitWait >= maxCommitWait || v.needsFarVoter(p, id, leader.Raft.Configuration.Voters)
+	voters := leader.Raft.Configuration.Voters
+	// Over links that keep failing, a leader commits a few entries now and then, too briefly for clients to find it.
+	leadsBriefly := leader.Outage >= maxCommitWait && v.needsUnreliableLink(id, voters)
+	return leader.CommitWait >= maxCommitWait || leadsBriefly || v.needsFarVoter(p, id, voters)
+}
+
+// needsUnreliableLink reports whether a leader has no majority without a link that is broken or keeps failing.
+func (v View) needsUnreliableLink(leader ring.NodeID, voters []raft.ID) bool {
+	unreliable := 0
+	for _, id := range voters {
+		if h, _ := hearingOf(v.Answers[leader], ring.NodeID(id)); h.Broken() || h.Flapping {
+			unreliable++
+		}
+	}
+	return 2*unreliable >= len(voters)
 }
 
 // needsFarVoter reports whether a leader has no majority without a voter that is so far away that commands time out. A client
