@@ -2,6 +2,7 @@
 package reach
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -72,12 +73,12 @@ const RemoteDelay = 200 * time.Millisecond
 func Remote(replicas []ring.NodeID, leader ring.NodeID, hearings func(ring.NodeID) []wire.Hearing) (remote []ring.NodeID) {
 	var shortest time.Duration
 	for _, id := range replicas {
-		if d := majorityRoundTrip(replicas, hearings(id)); d > 0 && (shortest == 0 || d < shortest) {
+		if d := majorityRoundTrip(id, replicas, hearings); d > 0 && (shortest == 0 || d < shortest) {
 			shortest = d
 		}
 	}
 	for _, id := range replicas {
-		extra := majorityRoundTrip(replicas, hearings(id)) - shortest
+		extra := majorityRoundTrip(id, replicas, hearings) - shortest
 		if extra >= RemoteDelay || (id != leader && extra >= RemoteDelay/2) {
 			remote = append(remote, id)
 		}
@@ -85,12 +86,14 @@ func Remote(replicas []ring.NodeID, leader ring.NodeID, hearings func(ring.NodeI
 	return remote
 }
 
-// majorityRoundTrip returns how long a replica with the given hearings needs to reach a majority, or zero if that is unknown.
-func majorityRoundTrip(replicas []ring.NodeID, hearings []wire.Hearing) time.Duration {
+// majorityRoundTrip returns how long a replica needs to reach a majority, or zero if that is unknown. Both ends of a link
+// measure it, each with its own clock. The shorter result counts, so that the link is equally long for both.
+func majorityRoundTrip(from ring.NodeID, replicas []ring.NodeID, hearings func(ring.NodeID) []wire.Hearing) time.Duration {
 	var known []time.Duration
-	for _, id := range replicas {
-		if d := HearingOf(hearings, id).RoundTrip; d > 0 {
-			known = append(known, d)
+	for _, to := range replicas {
+		own, other := HearingOf(hearings(from), to).RoundTrip, HearingOf(hearings(to), from).RoundTrip
+		if own > 0 {
+			known = append(known, min(own, cmp.Or(other, own)))
 		}
 	}
 	needed := len(replicas) / 2 // besides the replica itself
