@@ -236,7 +236,10 @@ func (p *Peer) purposeOfEntries(now time.Duration, m *raft.Message) Purpose {
 	committed := m.Commit > m.Index // the group has continued without this replica
 	mayBeNeeded := !committed || m.Needed
 	grows := slices.ContainsFunc(m.Entries, p.grows)
-	awaitsOthers := grows && len(p.status.Configuration.Voters) > 2 && now-p.startedAt < restartGrace
+	hasRestarted := len(p.status.Configuration.Voters) > 2 && now-p.startedAt < restartGrace
+	// A distant voter commits later than the leader repeats its entries, so a follower that is left behind waits to be asked.
+	isSpared := p.members().FallsBehind() && !m.Needed
+	awaitsOthers := grows && (hasRestarted || isSpared)
 	switch {
 	case p.space.dropped && mayBeNeeded && !awaitsOthers: // the group may be unable to continue without them
 		return Essential

@@ -46,6 +46,27 @@ func TestFollowerThatIsLeftBehindKeepsItsReserve(t *testing.T) {
 	}
 }
 
+func TestFollowerThatIsLeftBehindStoresDataOnlyIfItIsNeeded(t *testing.T) {
+	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &cappedTape{} }, 1, 2, 3)
+	s.follow(1)
+	s.pass(10 * time.Second)
+	s.turn(post{node, leftBehind(1)})
+	var got []peer.Purpose
+	for _, isNeeded := range []bool{false, false, true} {
+		entries := []raft.Entry{word(2, 1, strings.Repeat("+", 1000))}
+		s.turn(from(2, raft.Message{Kind: raft.AppendEntries, Term: 1, Index: 1, LogTerm: 1, Entries: entries, Needed: isNeeded}))
+		for _, sent := range s.take() {
+			if q, is := sent.Message.(peer.SpaceRequest); is {
+				got = append(got, q.For)
+			}
+		}
+		s.turn(post{node, peer.SpaceAnswer{}})
+	}
+	if want := []peer.Purpose{peer.Dispensable, peer.Dispensable, peer.Essential}; !slices.Equal(got, want) {
+		t.Errorf("it requested space for %v, want %v", got, want)
+	}
+}
+
 func TestFollowerThatIsLeftBehindRedirectsSessionReads(t *testing.T) {
 	s := startWith(t, raft.State{}, func(c *peer.Config) { c.Machine = &sessionTape{} }, 1, 2, 3)
 	s.follow(1)

@@ -770,7 +770,7 @@ Memory and eviction:
   - rule: A node or a backup that waits for a snapshot gets its turn.
     mutants: [SL14, SL15, CU07, CU08, CU10]
   - rule: A healthy majority leaves a full disk behind.
-    mutants: [MC03, MC04, LB01, LB02, LB03, LB04, LB05]
+    mutants: [MC03, MC04, LB01, LB02, LB03, LB04, LB05, LB06]
   - rule: The limits of a follower that stores no entries neither refuse nor evict data.
     mutants: [RS02, RS03, RS04]
   - rule: A writer that fills a follower's disk does not starve that follower.
@@ -4948,3 +4948,7 @@ Memory and eviction:
   scenarios: [resized-backups, resized-archives]
   checks: [script-time-rises]
   frontend: true
+- id: LB06
+  bug: a follower that is left behind spends its reserve on data that a distant voter is about to commit
+  package: raft/peer
+  checks: [TestFollowerThatIsLeftBehindStoresDataOnlyIfItIsNeeded]

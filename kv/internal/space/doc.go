@@ -71,7 +71,7 @@
 //
 // A follower without space drops entries, and later fetches a snapshot. It exceeds its usable space only if its group cannot
 // commit without it. Once the leader has committed nothing for two seconds, the follower also exceeds it for the committed
-// entries that it lacks, and its fetch may use half of the reserve.
+// entries that it lacks, and its fetch may use half of the reserve. A follower that is left behind stores no new data before then.
 //
 // A move of keys to more partitions adds no data to a node that holds the source, but frees space only after a compaction. Its
 // steps therefore borrow space from the slack of a full disk. Meanwhile the node stays full until its usable space is a quarter
