@@ -51,7 +51,7 @@ func (d *decision) optionalAllowance(p int, id, leaver ring.NodeID) ledger.Allow
 		limit := min(ledger.Percent((fill-1)*100/ledger.Whole), ledger.Full)
 		allowance.Memory, allowance.Lasting = limit, limit
 	}
-	if source.HasFullDisk() {
+	if source.HasFullDisk() && d.Ledger.Surplus[leaver].Disk == 0 { // deleting a surplus replica may relieve it
 		allowance.Disk = ledger.Full
 	}
 	return allowance

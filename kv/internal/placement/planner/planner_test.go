@@ -10,6 +10,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/internal/placement/balance"
 	"github.com/understudy-kv/understudy/kv/internal/placement/ledger"
+	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -111,6 +112,21 @@ func TestFullNodeIsRelievedBesideAStoppedNode(t *testing.T) {
 	w.rest(time.Minute)
 	if w.fill(w.m.Owners, 1) > 75 {
 		w.failf("node 1 is not relieved")
+	}
+}
+
+func TestDiskWithASurplusReplicaIsNotRelievedAtAnyCost(t *testing.T) {
+	w := newModel(t, 1, "------", 16, 3)
+	w.diskRatio = 1
+	w.fillEvenly(w.lasting, 50)
+	leaver := ring.Without([]ring.NodeID{1, 2, 3, 4}, w.m.Owners[0])[0]
+	for surplus, want := range map[uint64]ledger.Percent{0: ledger.Full, capacity / 2: ledger.Optional} {
+		s := w.state()
+		s.Ledger.Limits[leaver] = ledger.Limits{DiskState: wire.DiskFull}
+		s.Ledger.Surplus[leaver] = ledger.Weight{Memory: surplus, Disk: surplus}
+		if got := new(Planner).newDecision(s).optionalAllowance(0, w.m.Owners[0][0], leaver).Disk; got != want {
+			t.Errorf("beside a surplus of %d bytes, a move may fill %d%% of a disk, want %d%%", surplus, got, want)
+		}
 	}
 }
 
