@@ -122,7 +122,14 @@ const keysPerField = 4
 func (t *timeline) advanceClock(e raft.Entry, operations int) {
 	now := timeOfEntry(e)
 	t.clock = max(t.clock, now)
-	heldUp := t.expire(e.Stamp, t.clock, func(string) bool { return true })
+	heldUp := t.expire(e.Stamp, t.clock, func(key string) bool {
+		_, isWritten := t.round.written[key]
+		return !isWritten
+	})
+	for _, stored := range t.round.written { // any order: one is enough
+		_, isGone, fields := stored.expiredBy(t.clock)
+		heldUp = heldUp || (stored.present() && isGone) || fields > 0
+	}
 	removed := removedPerEntry + operations
 	if operations == 0 {
 		removed = removedPerEmptyEntry
@@ -138,8 +145,7 @@ func (t *timeline) advanceClock(e raft.Entry, operations int) {
 func (t *timeline) expire(stamp raft.Stamp, now time.Duration, chosen func(key string) bool) (heldUp bool) {
 	for _, key := range slices.Clone(t.expiring) {
 		old := t.keys[key][len(t.keys[key])-1].cell
-		rest := old.withoutFieldsBefore(span{now, now})
-		gone, fields := !rest.present() || (old.expires() && old.expiry.to < now), len(old.elements)-len(rest.elements)
+		rest, gone, fields := old.expiredBy(now)
 		switch {
 		case (!gone && fields == 0) || !chosen(key):
 		case t.round.isLocked(key):
@@ -154,6 +160,13 @@ func (t *timeline) expire(stamp raft.Stamp, now time.Duration, chosen func(key s
 		}
 	}
 	return heldUp
+}
+
+// expiredBy returns a cell without the fields that have expired by a wall-clock time, whether the whole key has expired, and the
+// number of those fields.
+func (c cell) expiredBy(now time.Duration) (rest cell, isGone bool, fields int) {
+	rest = c.withoutFieldsBefore(span{now, now})
+	return rest, !rest.present() || (c.expires() && c.expiry.to < now), len(c.elements) - len(rest.elements)
 }
 
 // timeOfEntry returns the leader's wall clock in whole milliseconds. It is the stamp, unless the command has

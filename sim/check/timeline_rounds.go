@@ -21,8 +21,9 @@ type roundState struct {
 	locked      map[string]bool
 	lockedAll   bool
 	lockedRange *store.KeyRange
-	move        keyMove  // the move that this step makes, or zero
-	written     []string // cells that the round has changed; they get their version when the step takes effect
+	move        keyMove // the move that this step makes, or zero
+	// written has the cells that the round has changed, as the store holds them until the step takes effect and gives them their version.
+	written map[string]cell
 }
 
 // isLocked reports whether the key of a cell is locked, in which case it does not expire.
@@ -35,7 +36,7 @@ func (r *roundState) isLocked(name string) bool {
 // empty.
 func (t *timeline) stepApplied(stamp raft.Stamp, h store.StepHeader, ops []store.Op, level uint64) {
 	r := &t.round
-	for _, name := range r.written {
+	for name := range r.written { // any order: the cells are independent
 		if last := &t.keys[name][len(t.keys[name])-1].cell; last.present() {
 			last.version = uint64(stamp)
 		}
@@ -110,8 +111,14 @@ func (q *Sequential) writeInRound(stamp raft.Stamp, at time.Duration, op store.O
 	c.inRound, c.keysMove = true, q.KeysMove
 	return q.keys.replay(stamp, c, func(name string, state cell) {
 		t := q.partition(q.groupOfCell(name))
+		if t.round.written == nil {
+			t.round.written = map[string]cell{}
+		}
+		if _, isRewritten := t.round.written[name]; !isRewritten {
+			before, _ := q.keys.stateAt([]string{name}, noChange)
+			t.round.written[name] = before[0]
+		}
 		t.set(name, stamp, state)
-		t.round.written = append(t.round.written, name)
 	})
 }
 
