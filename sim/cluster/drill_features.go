@@ -127,6 +127,9 @@ func (r *run) checkMemoryLimit() {
 	}
 	r.liftMemoryLimits(false)
 	r.clearStores(check.MemoryLimited)
+	if r.plan.Work.Evicting > 0 { // a replica that lags still has an eviction policy, which refuses a value as long as the limit
+		r.checkConvergence()
+	}
 	r.makeSpace(snapshotCopies, 1, limit+r.replyBytes()) // short commands create the value, and sessions still hold replies
 	for p := range r.partitions() {
 		key := r.keyIn(p)
