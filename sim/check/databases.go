@@ -45,7 +45,7 @@ func cellNames(op *store.Op) (names []string) {
 	} else if op.DB != 0 || (op.Kind == store.Do && string(op.Args[0]) == "MOVE") {
 		databases = Databases
 	}
-	for _, key := range usedKeys(*op) {
+	for _, key := range UsedKeys(*op) {
 		for _, db := range databases {
 			names = append(names, cellName(db, key))
 		}

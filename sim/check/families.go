@@ -21,8 +21,8 @@ func partitionsOf(keys []string, layout ring.Layout) (list []int) {
 	return slices.Compact(list)
 }
 
-// usedKeys returns the keys that operations use, including those that a script does not declare.
-func usedKeys(ops ...store.Op) (keys []string) {
+// UsedKeys returns the keys that operations use, including those that a script does not declare.
+func UsedKeys(ops ...store.Op) (keys []string) {
 	for i := range ops {
 		if ops[i].IsScript() {
 			keys = append(keys, parseTransfer(&ops[i]).keys...)
@@ -37,7 +37,7 @@ func usedKeys(ops ...store.Op) (keys []string) {
 
 // spans reports whether operations use several partitions of a layout.
 func spans(ops []store.Op, layout ring.Layout) bool {
-	return layout.Span() > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(usedKeys(ops...), layout)) > 1)
+	return layout.Span() > 1 && (slices.ContainsFunc(ops, usesAllPartitions) || len(partitionsOf(UsedKeys(ops...), layout)) > 1)
 }
 
 // usesAllPartitions reports whether op affects whole databases in all partitions. Its Key is then the name of a family.

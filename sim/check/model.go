@@ -432,7 +432,7 @@ func domainOf(o porcupine.Operation) string { return domainOfOp(&o.Input.(*call)
 
 func domainOfOp(op *store.Op) string {
 	if op.IsScript() && len(op.ScriptKeys()) == 0 {
-		if keys := usedKeys(*op); len(keys) > 0 {
+		if keys := UsedKeys(*op); len(keys) > 0 {
 			return Domain([]byte(keys[0]))
 		}
 	}

@@ -80,7 +80,7 @@ func (q *Sequential) WriteAcknowledged(client Client, ops []store.Op, stamp raft
 // cellsReadBy returns the cells whose states a read shows.
 func (q *Sequential) cellsReadBy(ops []store.Op) (names []string) {
 	for i := range ops {
-		for _, key := range usedKeys(ops[i]) {
+		for _, key := range UsedKeys(ops[i]) {
 			names = append(names, cellName(ops[i].DB, key))
 		}
 	}

@@ -145,7 +145,7 @@ func (q *Sequential) groupsOf(ops []store.Op) (groups []Group) {
 	if slices.ContainsFunc(ops, usesAllPartitions) {
 		return q.allGroups()
 	}
-	for _, p := range partitionsOf(usedKeys(ops...), q.placement()) {
+	for _, p := range partitionsOf(UsedKeys(ops...), q.placement()) {
 		if q.Partitions > 0 {
 			groups = append(groups, groupOfPartition(p))
 		}

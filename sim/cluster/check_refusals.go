@@ -134,7 +134,10 @@ func (w *shortageWatch) explains(code store.Code, e *operation) bool {
 		return true
 	}
 	w.measureAll()
-	needed := e.partitions
+	needed := slices.Clone(e.partitions)
+	for _, key := range check.UsedKeys(e.ops...) { // a script need not declare its keys
+		needed = append(needed, w.run.locate([]byte(key)))
+	}
 	if w.run.plan.Resizes() { // its keys may have moved since it began
 		needed = nil
 		for p := range w.run.groupMap().Owners {
@@ -155,6 +158,9 @@ func (w *shortageWatch) isTooLarge(code store.Code, ops []store.Op) bool {
 		added += op.Bytes()
 		if op.Kind == store.Overwrite {
 			added += int(op.Offset)
+		}
+		if op.Kind == store.Eval && code == store.DiskFull { // snapshots hold the cached scripts
+			added += op.Script.Len()
 		}
 	}
 	if code == store.DiskFull {
