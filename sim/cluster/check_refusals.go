@@ -159,6 +159,10 @@ func (w *shortageWatch) isTooLarge(code store.Code, ops []store.Op) bool {
 		if op.Kind == store.Overwrite {
 			added += int(op.Offset)
 		}
+		if op.Kind == store.Do && string(op.Args[0]) == "ZADD" && code == store.OutOfMemory {
+			const indexBytes = 16 // for a member's score and its place in the index
+			added += indexBytes * (len(op.Args) / 2)
+		}
 		if op.Kind == store.Eval && code == store.DiskFull { // snapshots hold the cached scripts
 			added += op.Script.Len()
 		}
