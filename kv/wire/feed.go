@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math"
@@ -248,7 +249,8 @@ func appendEvent(b []byte, e store.Event, lastOrder **store.MessageOrder) []byte
 	return b
 }
 
-// DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. Payloads alias b.
+// DecodeFeedBatch is the inverse of [FeedBatch.AppendTo]. It copies the payloads, because a message that waits for a slow
+// subscriber would otherwise keep the memory of its whole batch.
 func DecodeFeedBatch(b []byte) (m FeedBatch, err error) {
 	var order *store.MessageOrder // the last order that was read
 	var onlyLongLost bool
@@ -323,7 +325,7 @@ func readEventField(d *field.Reader, e *store.Event, lastOrder **store.MessageOr
 	case 12:
 		e.Name = d.Text(notify.MaxPrefixBytes + store.MaxKeyBytes)
 	case 13:
-		e.Payload = d.Bytes()
+		e.Payload = bytes.Clone(d.Bytes())
 	case 15:
 		e.Ends = d.Fixed64()
 	case 16:

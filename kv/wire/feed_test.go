@@ -61,3 +61,15 @@ func FuzzDecodeFeedBatch(f *testing.F) {
 		}
 	})
 }
+
+func TestPayloadDoesNotKeepItsBatchInMemory(t *testing.T) {
+	encoded := FeedBatch{Events: []store.Event{{Kind: store.Published, Name: "news", Payload: []byte("text")}}}.AppendTo(nil)
+	batch, err := DecodeFeedBatch(encoded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clear(encoded)
+	if got := string(batch.Events[0].Payload); got != "text" {
+		t.Errorf("the payload has changed to %q with its batch", got)
+	}
+}
