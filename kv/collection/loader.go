@@ -8,10 +8,10 @@ type Loader struct {
 	typ     Type
 	hash    *hashLoader // does all the work for [ExpiringHashType]
 	builder builder
-	key     uint64  // the key of the last element
-	name    []byte  // the name of the last element
-	byName  table   // the index of a sorted set
-	stream  *Stream // a stream without its tree; nil until the header is loaded
+	key     uint64      // the key of the last element
+	name    []byte      // the name of the last element
+	byName  indexLoader // the index of a sorted set
+	stream  *Stream     // a stream without its tree; nil until the header is loaded
 
 	// A hash is listed until a field does not fit.
 	isListed bool
@@ -32,8 +32,15 @@ func (l *Loader) Begin(t Type) {
 	}
 }
 
+// Expect may follow Begin, and announces the number of elements. That makes a large sorted set load faster.
+func (l *Loader) Expect(elements int) {
+	if l.typ == SortedSetType {
+		l.byName.expect(elements)
+	}
+}
+
 // Add appends an element. It reports false if the element is out of order, repeated or malformed. The collection is
-// then invalid.
+// then invalid. After Expect, a later call or End may be the first to notice a repeated element.
 func (l *Loader) Add(name, value []byte) bool {
 	if l.hash != nil {
 		return l.hash.add(name, value)
@@ -55,8 +62,7 @@ func (l *Loader) Add(name, value []byte) bool {
 		l.stream.length += entries
 	case SortedSetType:
 		if ok = isStoredScore(value); ok {
-			_, repeated := l.byName.put(hashOf(name), name, value)
-			key, ok = scoreKey(Score(string(value))), !repeated
+			key, ok = scoreKey(Score(string(value))), l.byName.add(name, value)
 		}
 	}
 	if l.typ != ListType {
@@ -141,10 +147,12 @@ func (l *Loader) End() Collection {
 	case l.typ == StreamType:
 		l.stream.tree = t
 		return l.stream
+	case !l.byName.finish():
+		return nil
 	case !t.needsIndex():
 		return &SortedSet{tree: t}
 	}
-	return &SortedSet{t, new(l.byName)}
+	return &SortedSet{t, new(l.byName.table)}
 }
 
 func isStoredScore(value []byte) bool {

@@ -278,6 +278,7 @@ func (l *Loader) takeRecord(r *stateReader) {
 		l.store.records.Update(l.record, table.Value{}, expires)
 		if l.inCollection = kind != collection.None; l.inCollection {
 			l.elements.Begin(kind)
+			l.elements.Expect(l.missing)
 		}
 	}
 }
