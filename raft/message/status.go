@@ -41,7 +41,7 @@ type Status struct {
 	// CommitWait is how long a leader's first uncommitted entry has waited, or zero. For a leader that has not committed yet, it
 	// counts from the start of the Outage.
 	CommitWait time.Duration
-	// Outage is how long ago a new leader's group last had a lasting leader. It is zero from two seconds after the leader's first commit.
+	// Outage is how long the group has lacked a lasting leader. A new leader reports it until two seconds after its first commit.
 	Outage  time.Duration
 	Mirrors Mirrors
 }

@@ -335,6 +335,12 @@ var (
 		Reason: "The nodes of a static cluster do not report whom they hear, so its availability is not checked while a link fails " +
 			"in one direction.",
 	})
+	StaticSlowDisk = frontEnd(Row{
+		Name: "slow-disk-in-static-cluster", Checks: "applications-served",
+		Reason: "A static cluster has no controller, so a node with a slow disk keeps leading. Each pause may then last 10 s, and " +
+			"requests may time out.",
+		Manual: "reference/releases.md#from-release-01",
+	})
 	StaticMaster = frontEnd(Row{
 		Name: "static-master", Checks: "master-kept",
 		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",

@@ -163,6 +163,7 @@ func electionAt(at time.Duration) driver.Fault {
 func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string) (faults []driver.Fault) {
 	f := driver.Fault{Period: driver.Period{From: a.From, To: a.To}, Effect: driver.CutOff, Node: address(a.Node)}
 	f.Spare, f.FullDisk = a.Role == plan.Companion, a.Kind == plan.FullDisk
+	f.SlowDisk = a.Kind == plan.SlowSyncs
 	f.Lossy, f.Distant = a.Kind == plan.Lossy || a.Kind == plan.Congested, a.Kind == plan.Distant
 	switch {
 	case a.Peer != 0:

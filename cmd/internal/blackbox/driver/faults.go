@@ -41,6 +41,8 @@ type Fault struct {
 	Unreachable bool
 	// FullDisk is set if another program keeps the node's volume full.
 	FullDisk bool
+	// SlowDisk is set if all syncs of the node are slow.
+	SlowDisk bool
 	// Lossy is set if the links lose packets or are congested, but still work at times.
 	Lossy bool
 	// Distant is set if the links work, but have a long round trip and little bandwidth.

@@ -213,7 +213,9 @@ func (h *serviceHistory) excusesFailure(t *serviceTrack, f serviceFailure) bool 
 func (h *serviceHistory) excusesDelay(at time.Duration) bool {
 	faults := h.recentFaults(at)
 	isThrottled := func(f driver.Fault) bool { return f.Distant && h.slowAtDistance }
+	hasSlowDisk := func(f driver.Fault) bool { return f.SlowDisk }
 	return h.Excuses(exempt.ShortCuts, slices.ContainsFunc(faults, hasShortCuts)) ||
+		h.Excuses(exempt.StaticSlowDisk, h.static && slices.ContainsFunc(faults, hasSlowDisk)) ||
 		h.Excuses(exempt.DistantWithoutLanes, slices.ContainsFunc(faults, isThrottled))
 }
 

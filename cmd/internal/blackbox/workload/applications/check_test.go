@@ -329,6 +329,24 @@ func TestDistanceExcusesAPauseOnlyIfTheSimulationSlowsWrites(t *testing.T) {
 	}
 }
 
+func TestSlowDiskExcusesAPauseOnlyInAStaticCluster(t *testing.T) {
+	slow := faultOn("a", driver.Impaired, 10, 50)
+	slow.SlowDisk = true
+	for _, test := range []struct {
+		static bool
+		pause  driver.Period
+		want   string
+	}{
+		{false, between(25, 31), ApplicationsServed},
+		{true, between(25, 31), ""},
+		{true, between(25, 37), ApplicationsServed},
+	} {
+		h := historyWith(slow)
+		h.static = test.static
+		drivertest.ExpectOnly(t, test.want, h.checkServed(trackWith(test.pause), slow.Period))
+	}
+}
+
 func TestSlowNodeExcusesOnlyUntilItHasRecovered(t *testing.T) {
 	for until, want := range map[float64]string{35: "", 11: ApplicationsServed} {
 		h := historyWith(faultOn("a", driver.Impaired, 10, until))
