@@ -4026,8 +4026,8 @@ Memory and eviction:
   checks: [status-is-true]
 - id: OU03
   bug: status misses a series of leaders of which none commits
-  scenarios: [reported-outages]
-  checks: [status-is-true]
+  package: raft/peer
+  checks: [TestOutageLastsUntilALeaderLasts]
 - id: DZ07
   bug: healing after a second death fills a node
   package: kv/controller
