@@ -1,5 +1,5 @@
 // Package libraries tests Redis client libraries against three server processes. It is a separate module so that the product does not
-// depend on the libraries. Run it with "make libraries", which needs redis-cli, Node.js 20 and npm. CI does not run it.
+// depend on the libraries. Run it with "make libraries", which needs redis-cli, Node.js 26 and npm. CI does not run it.
 //
 // TestLibraries runs redis-cli, go-redis, rueidis, ioredis and node-redis, as standalone and as cluster clients, while the leader is
 // killed. No acknowledged write may be lost or repeated, and a standalone client at a follower must see no errors. Other tests cover
