@@ -23,15 +23,11 @@ SCHEMA_FLAGS = -gcflags='all=-dwarf=false -N -l' -gcflags=std=-dwarf=false
 TOOL        = $(GO) run -modfile=$(CURDIR)/go.mod
 STATICCHECK = $(TOOL) honnef.co/go/tools/cmd/staticcheck
 
-# Some checks depend on the release of Go. With another release than they support, the go command downloads this one.
-# Staticcheck, vet and tests that read compiler output need the release of CI. The strict build of simtest knows two.
-CI_TOOLCHAIN = go1.26.8
-GO_VERSION  := $(shell $(GO) env GOVERSION)
-ifeq ($(filter go1.26%,$(GO_VERSION)),)
-test check static tracing interop libraries apps: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
-endif
-ifeq ($(filter go1.26% go1.27%,$(GO_VERSION)),)
-frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
+# Staticcheck, vet, tests that read compiler output and the strict build of simtest depend on the release of Go.
+# With another release than CI uses, the go command downloads this one.
+CI_TOOLCHAIN = go1.27.5
+ifeq ($(filter go1.27%,$(shell $(GO) env GOVERSION)),)
+test check static tracing interop libraries apps frontend commands coverage mutants fastmutants: export GOTOOLCHAIN = $(CI_TOOLCHAIN)
 endif
 
 .PHONY: cross-check helm systemd manual pictures everyday queues growth placement latency help build release dev test check foreground background fmt vet static unit long schemas tracing interop race sim frontend commands coverage mutants fastmutants zoo fastzoo fuzz suite hosts libraries apps switches jobs redisshake record bench bench-client bench-etcd bench-mirrors bench-rivals bench-memory chart

@@ -233,8 +233,7 @@ func (t *Transport) refuse(conn net.Conn, err error) {
 
 // kind returns a suffix for a warning's rate-limiting key, so that each distinct refusal is logged.
 func kind(err error) string {
-	var r *Refusal
-	if errors.As(err, &r) {
+	if r, ok := errors.AsType[*Refusal](err); ok {
 		if r.Is(ErrSecret) || r.Dialler.Node.IsClient() { // omit the ID, which is unverified and changes with each client restart
 			return fmt.Sprintf(" %d", r.Verdict)
 		}

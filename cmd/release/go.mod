@@ -1,6 +1,6 @@
 module github.com/understudy-kv/understudy/cmd/release
 
-go 1.26.4
+go 1.27.0
 
 tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 

@@ -1,6 +1,6 @@
 module github.com/understudy-kv/understudy/sim/interop
 
-go 1.26.0
+go 1.27.0
 
 require (
 	github.com/understudy-kv/understudy v0.0.0

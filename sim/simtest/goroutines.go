@@ -58,11 +58,10 @@ func thisBubble() string {
 	return "" // a later Go may print stacks differently, which only makes the watchdog's reports less precise
 }
 
-// header matches the first line of a stack up to the closing bracket. Go 1.26 and 1.27 print these lines:
+// header matches the first line of a stack up to the closing bracket. For example:
 //
-//	goroutine 7 [select (durable), 2 minutes, synctest bubble 3 labels:{"a": "b"}]:
 //	goroutine 7 [select (durable), 2 minutes, synctest bubble 3] {a: b}:
-var header = regexp.MustCompile(`^goroutine (\d+) [^\[]*\[([\w.]+(?: [\w.]+)*(?: \((?:nil chan|no cases|idle)\))?)( \(durable\))?[^"]*?(?:, synctest bubble (\d+))?(?: labels:.*)?\]`)
+var header = regexp.MustCompile(`^goroutine (\d+) [^\[]*\[([\w.]+(?: [\w.]+)*(?: \((?:nil chan|no cases|idle)\))?)( \(durable\))?[^"]*?(?:, synctest bubble (\d+))?\]`)
 
 // parseGoroutine reads a stack as the runtime prints it.
 func parseGoroutine(text string) *goroutine {
@@ -79,8 +78,8 @@ func parseGoroutine(text string) *goroutine {
 			continue // the runtime has elided some frames
 		}
 		place, _, _ = strings.Cut(place, " +0x")
-		colon := max(strings.LastIndex(place, ":"), 0)
-		f := frame{file: place[:colon], line: strings.TrimPrefix(place[colon:], ":")}
+		file, line, _ := strings.CutLast(place, ":")
+		f := frame{file: file, line: line}
 		if creator, ok := strings.CutPrefix(lines[i], "created by "); ok {
 			f.function, _, _ = strings.Cut(creator, " in goroutine ")
 			g.creator = f

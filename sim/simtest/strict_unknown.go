@@ -2,4 +2,4 @@
 
 package simtest
 
-var _ int = "the strict build of simtest supports Go 1.26 and 1.27: set GOTOOLCHAIN=go1.27.0, or build without the simtest_strict tag"
+var _ int = "the strict build of simtest supports only Go 1.27: set GOTOOLCHAIN=go1.27.0, or build without the simtest_strict tag"

@@ -221,12 +221,11 @@ func parseClusterNodes(text, asked string) (*slotOwners, error) {
 			continue
 		}
 		address, _, _ := strings.Cut(words[1], "@")
-		colon := strings.LastIndexByte(address, ':')
 		if strings.Contains(words[2], "myself") {
 			address = asked
-		} else if colon >= 0 {
+		} else if ip, port, ok := strings.CutLast(address, ":"); ok {
 			host, _, _ := net.SplitHostPort(asked)
-			address = net.JoinHostPort(cmp.Or(address[:colon], host), address[colon+1:])
+			address = net.JoinHostPort(cmp.Or(ip, host), port)
 		}
 		nodes.addresses = append(nodes.addresses, address)
 		for _, slots := range words[8:] {

@@ -25,12 +25,10 @@ esac
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ version, target, want string }{
-		{"go1.26.3", "commands", "local"},
-		{"go1.26.3", "static", "local"},
 		{"go1.27.0", "commands", "local"},
-		{"go1.27.0", "static", "go1.26."},
-		{"go1.28.1", "commands", "go1.26."},
-		{"go1.28rc1", "static", "go1.26."},
+		{"go1.27.0", "static", "local"},
+		{"go1.28.1", "commands", "go1.27."},
+		{"go1.28rc1", "static", "go1.27."},
 		{"go1.28.1", "build", "local"},
 	} {
 		cmd := exec.Command("make", "-s", "-C", root, "GO="+fake, c.target)

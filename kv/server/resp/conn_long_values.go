@@ -118,8 +118,7 @@ func (w *replyWriter) readPart(whole *store.Op, from, to int64) (store.Result, e
 }
 
 func (w *replyWriter) encodeLongError(r *request, cause error) {
-	var failure *router.Error
-	if !errors.As(cause, &failure) {
+	if _, ok := errors.AsType[*router.Error](cause); !ok {
 		op := &r.call.Ops[0]
 		cause = &router.Error{Code: router.Unavailable, Op: op.Kind.String(), Key: string(op.Key), Err: cause}
 	}

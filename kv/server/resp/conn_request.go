@@ -290,8 +290,7 @@ const (
 //   - UNKNOWN means that the command may have taken effect. No library retries it.
 //   - ERR covers everything else.
 func (r *request) explain(err error) string {
-	var failure *router.Error
-	if errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*router.Error](err); ok {
 		// The error describes the operations that the command became, or that shared its call. Make it name the command
 		// instead.
 		own := *failure

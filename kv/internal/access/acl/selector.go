@@ -117,16 +117,16 @@ func (c Catalog) checkRule(rule commandRule) (problem string) {
 	if exists, _ := c(rule.name); exists {
 		return ""
 	}
-	last := strings.LastIndexByte(rule.name, '|')
-	if last < 0 || !rule.allow {
+	command, argument, found := strings.CutLast(rule.name, "|")
+	if !found || !rule.allow {
 		return unknownName
 	}
-	switch exists, container := c(rule.name[:last]); {
+	switch exists, container := c(command); {
 	case !exists:
 		return unknownName
-	case strings.Contains(rule.name[:last], "|"):
+	case strings.Contains(command, "|"):
 		return subcommandArg
-	case last == len(rule.name)-1:
+	case argument == "":
 		return syntaxError
 	case container:
 		return unknownName
