@@ -20,8 +20,21 @@ import (
 var errResharded = errors.New("slots are migrating, or have migrated, between the masters of the Redis Cluster; " +
 	"finish the resharding before you import")
 
+// errNoMaster means that a node knows no master for some slots. During a failover, a node removes the slots from the
+// old master before it learns of the new master, so another attempt may succeed.
+var errNoMaster = errors.New("some slots have no master, as happens for a moment during a failover")
+
 // A slotSet holds the slots of a master.
 type slotSet [ring.Slots]bool
+
+func (s *slotSet) overlaps(other *slotSet) bool {
+	for slot, has := range s {
+		if has && other[slot] {
+			return true
+		}
+	}
+	return false
+}
 
 // A shard is a part of the source with its own replication stream: a single server, or a master of a Redis Cluster.
 type shard struct {
@@ -67,6 +80,9 @@ func discover(ctx context.Context, source Source) (shards []*shard, server serve
 	} else if err != nil {
 		return nil, server, fmt.Errorf("cannot list the masters of the Redis Cluster at %v: %w", source, err)
 	}
+	if isFailingOver(nodes) { // the import would leave out a shard
+		return nil, server, fmt.Errorf("cannot list the masters of the Redis Cluster at %v: %w; try again", source, errNoMaster)
+	}
 	endpoints := preferredEndpoints(c, nodes)
 	for _, n := range nodes {
 		if n.slots != nil {
@@ -103,6 +119,7 @@ func serverName(redis, valkey string) string {
 
 // A clusterNode is one line of CLUSTER NODES.
 type clusterNode struct {
+	id, master         string // master is the ID of the node that it replicates, or "-"
 	ip, hostname, port string // the host name is optional
 	// asked is set for the node that has returned the line. That address is known to work, unlike the announced one.
 	asked     *Source
@@ -181,6 +198,7 @@ func parseClusterNodes(text string, asked Source) (nodes []clusterNode, err erro
 			return nil, fmt.Errorf("malformed line in CLUSTER NODES: %.200q", line)
 		}
 		n := parseAnnouncement(fields[1])
+		n.id, n.master = fields[0], fields[3]
 		if slices.Contains(strings.Split(fields[2], ","), "myself") {
 			n.asked = &asked
 		}
@@ -219,6 +237,24 @@ func parseAnnouncement(field string) clusterNode {
 	return n
 }
 
+// isFailingOver reports whether some slots have no master, while a replica follows a node without slots. Slots without
+// a master are no proof by themselves, because a cluster may leave slots unassigned.
+func isFailingOver(nodes []clusterNode) bool {
+	var assigned slotSet
+	isEmpty := map[string]bool{}
+	for _, n := range nodes {
+		if n.slots == nil {
+			isEmpty[n.id] = true
+			continue
+		}
+		for slot, has := range n.slots {
+			assigned[slot] = assigned[slot] || has
+		}
+	}
+	followsEmptyNode := func(n clusterNode) bool { return isEmpty[n.master] }
+	return slices.Contains(assigned[:], false) && slices.ContainsFunc(nodes, followsEmptyNode)
+}
+
 // errDemoted means that the node that was a shard's master has no slots any more.
 var errDemoted = errors.New("the node is no longer a master")
 
@@ -246,11 +282,15 @@ func (s *shard) checkSlots(c *conn) error {
 // masterAmong returns the node that has the shard's slots.
 func (s *shard) masterAmong(nodes []clusterNode) (clusterNode, error) {
 	for _, n := range nodes {
-		if n.slots != nil && *n.slots == *s.slots {
+		switch {
+		case n.slots == nil:
+		case *n.slots == *s.slots:
 			return n, nil
+		case n.slots.overlaps(s.slots):
+			return clusterNode{}, errResharded
 		}
 	}
-	return clusterNode{}, errResharded
+	return clusterNode{}, errNoMaster
 }
 
 // dial connects to the shard's master, which a failover may have replaced.
@@ -270,7 +310,9 @@ func (s *shard) dial(ctx context.Context) (*conn, error) {
 			continue
 		}
 		master, err := s.masterAmong(nodes)
-		if err != nil {
+		if errors.Is(err, errNoMaster) {
+			continue
+		} else if err != nil {
 			return nil, err
 		}
 		if source := master.source(s.source, s.endpoints); source.Address != s.source.Address {
