@@ -67,7 +67,7 @@ func useSingle(ctx context.Context, t *testing.T, c redis.Cmdable) {
 		t.Errorf("pipeline: %v, the last Incr said %v", err, commands[198])
 	}
 	keys, iterator := 0, c.Scan(ctx, 0, "s*", 7).Iterator()
-	for iterator.Next(ctx) {
+	for range iterator.Vals(ctx) {
 		keys++
 	}
 	if keys != 100 || iterator.Err() != nil {
