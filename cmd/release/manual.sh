@@ -20,14 +20,19 @@ links() {
 		}' "$1"
 }
 
-# copy copies the file or directory $1, and follows the links of each page. Of a Go package with a doc.go, it copies
-# only that file, so that a link to a package does not bring its source tree.
+# copy copies the file or directory $1, and follows the links of each page. Of a Go package outside the folder docs, it
+# copies only the file with the package comment, so that a link to a package does not bring its source tree.
 copy() {
-	local path=$1 directory next
+	local path=$1 directory next overview
 	[[ ! -f $out/$path ]] || return 0
 	if [[ -d $path ]]; then
+		overview=$(grep -ls "^// Package ${path##*/} " "$path"/*.go | head -n 1 || true)
+		if [[ -n $overview && $(cd "$path" && pwd -P) != "$top"/docs/* ]]; then
+			copy "$overview"
+			return
+		fi
 		for next in "$path"/*; do
-			[[ -f $path/doc.go && $next != */doc.go ]] || copy "$next"
+			copy "$next"
 		done
 		return
 	fi
