@@ -131,6 +131,9 @@ func (d *drill) diverge() {
 	if !d.needs(len(voters) >= safeFactor, "three replicas") {
 		return
 	}
+	if d.run.allPartitionsHave(store.FidelityLevel) { // until a comparison, a replica and its copy have only one vote
+		d.require(d.compareUntil(d.allAgree), check.DivergedStop, "sound replicas do not agree")
+	}
 	victim, faults := voters[d.run.plan.Seed.Stream("diverging replica").IntN(len(voters))], &d.run.monitor.storeFaults
 	faults.corrupt = replicaID{d.group(), victim}
 	d.do(store.Op{Kind: store.Put, Key: d.key("a"), Value: []byte(soundValue)})
