@@ -46,6 +46,7 @@ type ControllerTimes struct {
 type view struct {
 	epoch     uint64                   // the epoch of the controller's map, which may be older than its node's map
 	request   uint64                   // the request ID of the newest status round
+	askedAt   time.Duration            // when that round began
 	latest    map[Node]wire.NodeStatus // each member's last answer, from any round
 	answers   map[Node]wire.NodeStatus // the answers in the newest round
 	missedBy  map[Node]int             // how many of the latest answers report each node as silent
@@ -107,7 +108,7 @@ func (c *Controller) Asked(n Node, id uint64) {
 	if v := c.views[n]; v.request != id {
 		c.countWitnesses(v)
 		c.mustNoticeAbsence(n, v)
-		v.request = id
+		v.request, v.askedAt = id, c.now()
 		clear(v.answers)
 	}
 }
@@ -301,8 +302,10 @@ func (c *Controller) judgeMember(v *view, next ring.Member) {
 	n, d := Node(next.ID), c.directory
 	old, _ := d.newest.Member(next.ID)
 	absence, passed := c.now()-v.suspicion(n).since, c.now()-c.changedAt[n]
+	// A controller that was paused during its round cannot tell from the answers that a node has recovered.
+	isRecent := c.now()-v.askedAt <= c.times.Round
 	switch {
-	case next.Down && serves(v.answers[n]):
+	case next.Down && serves(v.answers[n]) && (!old.Down || isRecent):
 		d.violate(WitnessesNeeded, n, "node %d was marked down although it just reported that it is serving", n)
 	case next.Down && !old.Down && !v.suspicion(n).outvoted:
 		d.violate(WitnessesNeeded, n, "node %d was marked down although at least half of the responding nodes can reach it", n)
