@@ -31,6 +31,9 @@ func TestHelpWidth(t *testing.T) {
 			if n := utf8.RuneCountInString(strings.TrimSuffix(line, "\n")); n > cli.HelpWidth {
 				t.Errorf("%s: a line of %d characters: %s", cmd.CommandPath(), n, line)
 			}
+			if strings.Contains(line, "[=true|false]") {
+				t.Errorf("%s: a Boolean flag lists its values: %s", cmd.CommandPath(), line)
+			}
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
@@ -22,6 +23,7 @@ func fitHelp(root *cobra.Command) {
 		if width < HelpWidth {
 			cmd.Long = reflow(cmd.Long, width)
 		}
+		cmd.Flags().VisitAll(hideBoolValues)
 		usage := template
 		if groups := FlagGroups(cmd); len(groups) > 1 {
 			usage = strings.Replace(usage, localFlagsTemplate, fmt.Sprintf("{{%q}}", groupedUsages(groups, width)), 1)
@@ -29,6 +31,14 @@ func fitHelp(root *cobra.Command) {
 		cmd.SetUsageTemplate(strings.ReplaceAll(usage, ".FlagUsages", fmt.Sprintf(".FlagUsagesWrapped %d", width)))
 		help(cmd, args)
 	})
+}
+
+// hideBoolValues keeps pflag from printing "[=true|false]" after a Boolean flag, which would narrow the column of all
+// descriptions. pflag recognizes such a flag by a method that the wrapper lacks.
+func hideBoolValues(f *pflag.Flag) {
+	if f.Value.Type() == "bool" {
+		f.Value = struct{ pflag.Value }{f.Value}
+	}
 }
 
 func helpColumns(out io.Writer) int {
