@@ -210,9 +210,10 @@ systemd: ## boot the deb package under systemd; needs root on Debian 12 for amd6
 suite: build ## the test suite of Redis in the directory SUITE, or UNITS of it, against three nodes on PORT with PARTITIONS (1 and 16)
 	@kv/internal/compat/suite/run.sh bin/understudy "$(SUITE)" $(PORT) bin/suite $(UNITS)
 
-libraries: build ## client libraries through the kill of a leader and a rolling restart; needs redis-cli and npm
+libraries: build ## client libraries through the kill of a leader and a rolling restart; needs what make apps needs
+	$(APPS)/install.sh
 	cd kv/internal/compat/libraries && npm ci --ignore-scripts --no-audit --no-fund && $(GO) vet . && \
-		$(STATICCHECK) . && $(GO) test -count=1 -timeout 30m -v .
+		$(STATICCHECK) . && $(GO) test -count=1 -timeout 30m -v -run '$(RUN)' .
 
 # How many runs of Sentinel clients share the machine. They mostly wait.
 PARALLEL ?= 10

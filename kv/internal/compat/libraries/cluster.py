@@ -1,7 +1,6 @@
 """Starts 50 writes per second with redis-py's default cluster client until the input ends, and prints the outcome of each."""
 
 import itertools
-import logging
 import select
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -19,9 +18,7 @@ def write(client: RedisCluster, key: str) -> None:
 
 
 def main(threads: int, addresses: str, prefix: str) -> None:
-    logging.disable()  # version 4 logs a stack trace for each redirect
     nodes = [ClusterNode(host, int(port)) for host, port in (address.split(":") for address in addresses.split(","))]
-    sys.unraisablehook = lambda _: None  # version 4.3 fails in a destructor whenever it cannot reload its slots
     client = RedisCluster(startup_nodes=nodes)
     with ThreadPoolExecutor(threads) as pool:
         for i in itertools.count():

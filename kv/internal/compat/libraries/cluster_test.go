@@ -19,7 +19,7 @@ import (
 
 var (
 	clusterMode = flag.String("cluster-mode", "strict", "the nodes' --cluster-mode in the tests of cluster clients")
-	python      = flag.String("python", "/usr/bin/python3", "a Python interpreter that has redis-py")
+	python      = flag.String("python", "../../../../bin/apps/python/bin/python", "a Python interpreter that has redis-py")
 )
 
 func startForClusterClients(t *testing.T, nodes, partitions int, replicaPorts bool) []servertest.Node {

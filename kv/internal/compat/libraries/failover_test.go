@@ -88,7 +88,7 @@ func recoverFrom(t *testing.T, addresses []string, stopMaster func(index int)) (
 		}
 		stopping.Wait()
 	}()
-	for library, start := range clusterWriters(1) { // with several threads, redis-py 4.3 recovers by chance
+	for library, start := range clusterWriters(1) { // with several threads, redis-py may recover by chance
 		count := new(atomic.Int64)
 		succeeded[library] = count
 		stops = append(stops, start(t, addresses, firstTag, func(outcome string) {
