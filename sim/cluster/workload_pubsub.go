@@ -34,6 +34,7 @@ type pushes struct {
 	notifying   bool          // keyspace notifications are on
 	expiring    int           // how many watched or rising keys were written with a TTL
 	disturbedAt time.Duration // see [run.watchDisturbances]
+	electedAt   time.Duration // when a group last applied the first entry of a new leader
 	layouts     []committedLayout
 	announcers
 }
@@ -153,7 +154,15 @@ func (c *connection) mayFail(err error) bool {
 		return s.Kind == plan.CutClient && c.server == actors.ClientBit|actors.NodeID(s.Struck) && s.At+s.For >= since
 	}
 	wasDisturbed := r.wasDisturbed(since) || slices.ContainsFunc(r.struck, cutOwnLink)
-	return c.isDenied(err) || r.excuses(exempt.MovedShardChannel, c.hasMovedChannel()) || r.excuses(exempt.SubscriberAfterFault, wasDisturbed)
+	return c.isDenied(err) || r.excuses(exempt.MovedShardChannel, c.hasMovedChannel()) ||
+		r.excuses(exempt.SubscriberAfterFault, wasDisturbed) || r.excuses(exempt.SmallFeed, r.newLeaderMayLackMessages())
+}
+
+// newLeaderMayLackMessages reports whether a leader has just been elected, and had little memory for messages as a follower.
+func (r *run) newLeaderMayLackMessages() bool {
+	const smallFeedBytes = 32 << 10
+	isSmall := r.plan.Limits.Feed > 0 && r.plan.Limits.Feed < smallFeedBytes
+	return isSmall && r.pushes.electedAt > 0 && r.world.Now()-r.pushes.electedAt < time.Second
 }
 
 // wasDisturbed reports whether the servers have been disturbed since a time. A change of leader is no disturbance.
@@ -173,8 +182,12 @@ func (r *run) watchDisturbances() {
 			r.pushes.disturbedAt = e.At
 		}
 	})
+	terms := map[check.Group]raft.Term{}
 	r.world.Observe(sim.KindsOf(sim.Shown, sim.Sent), func(e *sim.Event) {
 		applied, _ := e.Message.(Applied)
+		if g := check.Group(applied.Group); applied.Entry.Term > terms[g] {
+			terms[g], r.pushes.electedAt = applied.Entry.Term, e.At
+		}
 		if _, hasFetched := e.Message.(snapshot.Fetched); !e.Node.IsClient() && (hasFetched || applied.Entry.Kind == raft.Membership) {
 			r.pushes.disturbedAt = e.At
 		}

@@ -120,6 +120,12 @@ var (
 		Reason: "After a refusal, the remaining replies of that connection are not compared, because the refusal may have aborted a " +
 			"transaction.",
 	})
+	OversizedTransaction = frontEnd(Row{
+		Name: "oversized-transaction", Checks: "twins-reply-alike",
+		Reason: "A transaction or script of more than 40 MiB may be rejected for the memory budget, although some of its commands " +
+			"would succeed alone. It must then have no effect.",
+		Manual: "reference/limits.md#large-commands",
+	})
 	CutScriptError = frontEnd(Row{
 		Name: "cut-script-error", Checks: "twins-reply-alike",
 		Reason: "An error that passes through a script is compared only up to the 16 KiB at which Lua cuts it.",
@@ -259,6 +265,12 @@ var (
 			"They also begin again five seconds after a later fault begins or ends, or after a majority returns.",
 		Manual: "use/queues.md#what-no-server-can-prevent",
 	})
+	StalledQueues = frontEnd(Row{
+		Name: "stalled-queues", Checks: "jobs-are-kept",
+		Reason: "The return of a job is a write, and waits like other commands. So the 15 seconds begin again after a push or pop has " +
+			"taken longer than 15 seconds to succeed, or after the queues could not be read for that long.",
+		Manual: "use/queues.md",
+	})
 	MemoryHogs = frontEnd(Row{
 		Name: "memory-hogs", Checks: "laggards-harm-nobody paused-clients-kept",
 		Reason: "While two stalled clients exhaust a reduced memory for commands, a paused client may be closed, and a fast client " +
@@ -272,7 +284,7 @@ var (
 	SlowSnapshots = frontEnd(Row{
 		Name: "slow-snapshots", Checks: "backups-succeed slots-converge purges-exact",
 		Reason: "If snapshots travel in small pieces or at a low rate, a backup and a replica's catch-up get the time that their " +
-			"data needs, and purges use fewer keys.",
+			"data needs, and purges use fewer keys. Queues omit elements that would take more than 10,000 pieces.",
 		Manual: "operate/backup.md#resources-and-failures",
 	})
 	SharedSnapshotRate = frontEnd(Row{

@@ -197,6 +197,12 @@ var (
 			"ends 10 s after the fault has ended and the running replicas have caught up.",
 		Manual: "use/pubsub.md#when-subscribers-are-disconnected",
 	})
+	SmallFeed = simulator(Row{
+		Name: "small-feed", Checks: "subscribers-stay",
+		Reason: "If nodes keep less than 32 KiB of recent messages, a new leader may have dropped a message that a subscriber still " +
+			"needs. That subscriber may be disconnected within a second of the election.",
+		Manual: "use/pubsub.md#when-subscribers-are-disconnected",
+	})
 	MovedShardChannel = simulator(Row{
 		Name: "moved-shard-channel", Checks: "subscribers-stay",
 		Reason: "A subscriber may be disconnected if one of its shard channels has moved. That includes a change of the partitions " +

@@ -148,7 +148,7 @@ func (c Conditions) HasSmallThresholds() bool {
 // SnapshotTime returns the extra time that the transfer of all data may take if snapshots travel in small pieces or at a low
 // rate. The given number of transfers share that rate.
 func (c Conditions) SnapshotTime(transfers int) (extra time.Duration) {
-	// The workloads store a few hundred KiB. Long values add to that, but take few pieces.
+	// The workloads store a few hundred KiB. See [Workload.AvoidsLargeValues] for the largest values.
 	const dataBytes, allBytes, timePerPiece = 512 << 10, 2 << 20, 50 * time.Millisecond
 	if c.SnapshotPieceBytes > 0 {
 		extra += time.Duration(dataBytes/c.SnapshotPieceBytes) * timePerPiece

@@ -81,6 +81,14 @@ func (w *Workload) Padding(name string) string {
 // SavesSpace reports whether the caller must omit data that would fill a cluster with limited memory or volumes.
 func (w *Workload) SavesSpace() bool { return w.Excuses(exempt.SmallData, w.Conditions.LimitsSpace()) }
 
+// AvoidsLargeValues reports whether the caller must not store values of [Conditions.LargeBytes], because snapshots have such
+// small pieces that each of these values would take minutes to write.
+func (w *Workload) AvoidsLargeValues() bool {
+	const mostPieces = 10_000
+	pieceBytes := w.Conditions.SnapshotPieceBytes
+	return w.Excuses(exempt.SlowSnapshots, pieceBytes > 0 && w.Conditions.LargeBytes/pieceBytes > mostPieces)
+}
+
 // AvoidsPartialRefusals reports whether the caller must omit scripts of which a full store could refuse a part unnoticed.
 func (w *Workload) AvoidsPartialRefusals() bool {
 	return w.Excuses(exempt.PartialRefusals, w.Conditions.LimitsSpace())

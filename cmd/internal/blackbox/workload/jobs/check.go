@@ -27,6 +27,8 @@ type history struct {
 	pushed     []*job // the jobs whose pushes were acknowledged
 	received   int    // different jobs
 	unanswered []lostPop
+	readAt     time.Duration   // when the queues were last read
+	stalls     []driver.Period // in which a push or pop waited, or the queues could not be read, for longer than returnLimit
 }
 
 // A pop is a command that takes up to count jobs from one of its queues.
@@ -61,12 +63,36 @@ func (h *history) notePop(p pop, r driver.Result, address string) {
 	if r.Outcome == driver.Unknown {
 		h.unanswered = append(h.unanswered, lostPop{p, period})
 	}
+	h.noteWrite(r)
 	for _, j := range h.jobsIn(r.Value) {
 		if len(j.deliveries) == 0 {
 			h.received++
 		}
 		j.deliveries = append(j.deliveries, delivery{period, address})
 	}
+}
+
+func (h *history) noteWrite(r driver.Result) {
+	if r.OK() {
+		h.noteWait(driver.Period{From: r.Began, To: r.Ended})
+	}
+}
+
+// noteWait takes a period in which a client waited for the queues.
+func (h *history) noteWait(p driver.Period) {
+	if p.Length() > returnLimit {
+		h.stalls = append(h.stalls, p)
+	}
+}
+
+// lastStall returns the end of the last stall that overlaps a period, or zero.
+func (h *history) lastStall(p driver.Period) (last time.Duration) {
+	for _, stall := range h.stalls {
+		if stall.From < p.To && stall.To > p.From {
+			last = max(last, stall.To)
+		}
+	}
+	return last
 }
 
 // noteReading takes a reading of the queues that began after the job was acknowledged, and reports whether the job is missing.
@@ -117,7 +143,10 @@ func (h *history) isTooLong(queue string, absence driver.Period, faults driver.F
 			restart = max(restart, last)
 		}
 		if !h.Excuses(exempt.JobLostAgain, restart+returnLimit > due) {
-			return true
+			restart = h.lastStall(whole)
+			if !h.Excuses(exempt.StalledQueues, restart+returnLimit > due) {
+				return true
+			}
 		}
 		due = restart + returnLimit
 	}

@@ -74,3 +74,23 @@ func TestUnansweredPopsExcuseOnlyWhatTheyCanTake(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlySlowWritesExcuseALateReturn(t *testing.T) {
+	// A job vanishes after 20 seconds.
+	for name, test := range map[string]struct {
+		began, ended, until time.Duration // in seconds
+		tooLong             bool
+	}{
+		"behind a slow write":        {began: 25, ended: 45, until: 59},
+		"late after a slow write":    {began: 25, ended: 45, until: 61, tooLong: true},
+		"beside a quicker write":     {began: 25, ended: 39, until: 44, tooLong: true},
+		"slow write before the pop":  {began: 1, ended: 19, until: 36, tooLong: true},
+		"slow write after the limit": {began: 36, ended: 56, until: 59, tooLong: true},
+	} {
+		h := history{pushed: []*job{{absences: []driver.Period{{From: 20 * time.Second, To: test.until * time.Second}}}}}
+		h.noteWrite(driver.Result{Outcome: driver.Succeeded, Began: test.began * time.Second, Ended: test.ended * time.Second})
+		if got := h.check(driver.Faults{}, driver.Conditions{}); (len(got) > 0) != test.tooLong {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

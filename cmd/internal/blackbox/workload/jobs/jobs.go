@@ -90,8 +90,9 @@ func (h *history) produce(c *driver.Client) {
 			h.jobs[batch[i].name] = batch[i]
 			args = append(args, batch[i].name)
 		}
-		if c.Do(driver.Write(args...)).OK() {
+		if r := c.Do(driver.Write(args...)); r.OK() {
 			h.pushed = append(h.pushed, batch...)
+			h.noteWrite(r)
 		}
 	}
 }
@@ -175,6 +176,8 @@ func (h *history) readQueues(c *driver.Client) (missing *job, ok bool) {
 		}
 	}
 	read.To = c.Now()
+	h.noteWait(driver.Period{From: h.readAt, To: read.To})
+	h.readAt = read.To
 	for _, j := range pushed {
 		if j.noteReading(read, queued[j]) {
 			missing = j

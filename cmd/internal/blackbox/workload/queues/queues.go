@@ -186,7 +186,7 @@ func (q *queues) drawPush(c *driver.Client, s *queueSet, key string, n int) queu
 			words = append(words, s.either("", "-")+fmt.Sprint(push.priority))
 		}
 		text := push.element
-		if c.DrawWay() == driver.Large && c.Rand.IntN(4) == 0 {
+		if c.DrawWay() == driver.Large && c.Rand.IntN(4) == 0 && !c.Workload.AvoidsLargeValues() {
 			text += strings.Repeat(" ", c.Conditions.LargeBytes)
 		}
 		step.pushes, words = append(step.pushes, push), append(words, text)

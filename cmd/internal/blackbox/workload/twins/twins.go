@@ -278,11 +278,29 @@ func (t *twins) runGroup(commands []twinCommand) bool {
 	default:
 		results = c.Send(w, twinCommandsOn(commands, t.subjectPrefix)...)
 	}
+	if w.Atomic() && t.history.Excuses(exempt.OversizedTransaction, exceedsBudget(twinCommandsOn(commands, t.subjectPrefix), results[0])) {
+		for i := range results {
+			results[i].Outcome = driver.Refused
+		}
+	}
 	for i := 0; i < len(commands) && !inScript; i++ {
 		c.Follow(commands[i].on(""), results[i])
 	}
 	finishWatch()
 	return t.replay(w, commands, results)
+}
+
+// exceedsBudget reports whether a node has rejected commands as too large for its memory budget, and they are indeed larger than
+// the smallest budget allows. That happens if a command has thousands of long keys.
+func exceedsBudget(commands []driver.Command, first driver.Result) bool {
+	const allowedBytes = 40 << 20
+	bytes := 0
+	for _, command := range commands {
+		for _, word := range command.Words {
+			bytes += len(word)
+		}
+	}
+	return bytes > allowedBytes && driver.Mentions(first.Value, "this node's budget allows")
 }
 
 // mayBeSent reports whether sending a command in the way w gives the same reply as sending it plainly, apart from the
