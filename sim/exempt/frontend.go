@@ -269,7 +269,7 @@ var (
 		Name: "stalled-queues", Checks: "jobs-are-kept",
 		Reason: "The return of a job is a write, and waits like other commands. So the 15 seconds begin again after a push or pop has " +
 			"taken longer than 15 seconds to succeed, or after the queues could not be read for that long.",
-		Manual: "use/queues.md",
+		Manual: "use/queues.md#job-queues",
 	})
 	MemoryHogs = frontEnd(Row{
 		Name: "memory-hogs", Checks: "laggards-harm-nobody paused-clients-kept",
