@@ -34,7 +34,7 @@ type pushes struct {
 	notifying   bool          // keyspace notifications are on
 	expiring    int           // how many watched or rising keys were written with a TTL
 	disturbedAt time.Duration // see [run.watchDisturbances]
-	electedAt   time.Duration // when a group last applied the first entry of a new leader
+	electedAt   time.Duration // when a group last applied the first entry after a change of leader
 	layouts     []committedLayout
 	announcers
 }
@@ -154,8 +154,9 @@ func (c *connection) mayFail(err error) bool {
 		return s.Kind == plan.CutClient && c.server == actors.ClientBit|actors.NodeID(s.Struck) && s.At+s.For >= since
 	}
 	wasDisturbed := r.wasDisturbed(since) || slices.ContainsFunc(r.struck, cutOwnLink)
+	missesMessages := errors.Is(err, pubsub.ErrLost) && r.newLeaderMayLackMessages()
 	return c.isDenied(err) || r.excuses(exempt.MovedShardChannel, c.hasMovedChannel()) ||
-		r.excuses(exempt.SubscriberAfterFault, wasDisturbed) || r.excuses(exempt.SmallFeed, r.newLeaderMayLackMessages())
+		r.excuses(exempt.SubscriberAfterFault, wasDisturbed) || r.excuses(exempt.SmallFeed, missesMessages)
 }
 
 // newLeaderMayLackMessages reports whether a leader has just been elected, and had little memory for messages as a follower.
@@ -186,7 +187,10 @@ func (r *run) watchDisturbances() {
 	r.world.Observe(sim.KindsOf(sim.Shown, sim.Sent), func(e *sim.Event) {
 		applied, _ := e.Message.(Applied)
 		if g := check.Group(applied.Group); applied.Entry.Term > terms[g] {
-			terms[g], r.pushes.electedAt = applied.Entry.Term, e.At
+			if terms[g] > 0 { // a group's first leader has no earlier messages to lack
+				r.pushes.electedAt = e.At
+			}
+			terms[g] = applied.Entry.Term
 		}
 		if _, hasFetched := e.Message.(snapshot.Fetched); !e.Node.IsClient() && (hasFetched || applied.Entry.Kind == raft.Membership) {
 			r.pushes.disturbedAt = e.At
