@@ -302,10 +302,9 @@ func (c *Controller) judgeMember(v *view, next ring.Member) {
 	n, d := Node(next.ID), c.directory
 	old, _ := d.newest.Member(next.ID)
 	absence, passed := c.now()-v.suspicion(n).since, c.now()-c.changedAt[n]
-	// A controller that was paused during its round cannot tell from the answers that a node has recovered.
-	isRecent := c.now()-v.askedAt <= c.times.Round
+	staysDownOnOldAnswer := old.Down && c.now()-v.askedAt > c.times.Round
 	switch {
-	case next.Down && serves(v.answers[n]) && (!old.Down || isRecent):
+	case next.Down && serves(v.answers[n]) && !c.detector.protocol.excuses(exempt.OutdatedAnswer, staysDownOnOldAnswer):
 		d.violate(WitnessesNeeded, n, "node %d was marked down although it just reported that it is serving", n)
 	case next.Down && !old.Down && !v.suspicion(n).outvoted:
 		d.violate(WitnessesNeeded, n, "node %d was marked down although at least half of the responding nodes can reach it", n)

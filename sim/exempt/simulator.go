@@ -13,6 +13,11 @@ var (
 			"slow follower excuses a leader only if the leader has no quorum without it. The drill `outage` counts a disk that stays full as slow.",
 		Manual: "operate/partitions.md#slow-disks",
 	})
+	OutdatedAnswer = simulator(Row{
+		Name: "outdated-answer", Checks: "one-witness-is-not-enough",
+		Reason: "A controller that was paused during its round may keep a node down that was already down, although that node " +
+			"answered before the pause.",
+	})
 	SlowController = simulator(Row{
 		Name: "slow-controller", Checks: "the-absent-are-called-down",
 		Reason: "A controller on a slow node need not act in time, until 4 s after the cause ends.",
