@@ -3,7 +3,6 @@ package mutants
 import (
 	"context"
 	"fmt"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -15,18 +14,12 @@ var failedTest = regexp.MustCompile(`--- FAIL: (Test\w+)(?:/seed=(\d+))?`)
 
 // test builds the tests of the mutant's package with the planted bug, and runs the tests that the mutant lists as its
 // checks.
-func (m Mutant) test(ctx context.Context, dir string) (f Find, err error) {
-	overlay, err := m.plant(dir)
+func (m Mutant) test(ctx context.Context, b *builder, dir string) (f Find, err error) {
+	p, err := b.program(ctx, m, testsOf(m.Package), dir)
 	if err != nil {
 		return f, err
 	}
-	program := filepath.Join(dir, "tests")
-	build := exec.CommandContext(ctx, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./"+m.Package)
-	build.Dir = m.root
-	if out, err := build.CombinedOutput(); err != nil {
-		return f, fmt.Errorf("go test of mutant %s: %w\n%s", m.ID, err, out)
-	}
-	run := exec.CommandContext(ctx, program, "-test.run", "^("+strings.Join(m.Checks, "|")+")$", "-test.timeout", stuckTime.String())
+	run := p.command(ctx, "-test.run", "^("+strings.Join(m.Checks, "|")+")$", "-test.timeout", stuckTime.String())
 	run.Dir = filepath.Join(m.root, m.Package)
 	out, failed := run.CombinedOutput()
 	if ctx.Err() != nil || run.ProcessState == nil {

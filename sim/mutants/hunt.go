@@ -56,6 +56,16 @@ func (h Hunt) AsItMustBe(m Mutant, f Find) bool {
 // Run hunts mutants, and calls tell with each result as soon as it is known. The calls do not overlap. Run returns the
 // first error. After an error or an interrupt, it starts no further mutants.
 func (h Hunt) Run(ctx context.Context, all []Mutant, tell func(Mutant, Find)) error {
+	dir, err := os.MkdirTemp("", "understudy-mutants-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	b, err := newBuilder(all, dir)
+	if err != nil {
+		return err
+	}
+
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	next := make(chan Mutant)
@@ -64,7 +74,7 @@ func (h Hunt) Run(ctx context.Context, all []Mutant, tell func(Mutant, Find)) er
 	for range h.Workers {
 		workers.Go(func() {
 			for m := range next {
-				f, err := h.one(ctx, m)
+				f, err := h.one(ctx, b, m)
 				if err != nil {
 					stop(err)
 					continue
@@ -88,20 +98,24 @@ func (h Hunt) Run(ctx context.Context, all []Mutant, tell func(Mutant, Find)) er
 // harmlessBudget is the CPU time that is spent on a harmless mutant.
 const harmlessBudget = 5 * time.Second
 
-// one builds a mutant in its own folder, and runs scenarios until a check fails or the budget is spent.
-func (h Hunt) one(ctx context.Context, m Mutant) (f Find, err error) {
-	dir, err := os.MkdirTemp("", "understudy-mutant-")
+// one runs a mutant's tests, or runs its scenarios until a check fails or the budget is spent.
+func (h Hunt) one(ctx context.Context, b *builder, m Mutant) (f Find, err error) {
+	dir, err := os.MkdirTemp(b.dir, "mutant-")
 	if err != nil {
 		return f, err
 	}
 	defer os.RemoveAll(dir)
 	if m.Package != "" && h.Scenario == "" {
-		return m.test(ctx, dir)
+		return m.test(ctx, b, dir)
 	}
 	if m.FrontEnd && len(h.Without) > 0 {
 		return f, fmt.Errorf("mutant %s is hunted through the Redis front end, where --without is not supported", m.ID)
 	}
-	program, err := m.build(ctx, dir)
+	t := simulator
+	if m.FrontEnd {
+		t = frontEnd
+	}
+	p, err := b.program(ctx, m, t, dir)
 	if err != nil {
 		return f, err
 	}
@@ -114,7 +128,7 @@ func (h Hunt) one(ctx context.Context, m Mutant) (f Find, err error) {
 	}
 	var spent time.Duration
 	for seed := uint64(1); !f.Caught && spent < budget; {
-		s, cpu, err := m.campaign(ctx, program, h.arguments(m, dir, seed, budget-spent))
+		s, cpu, err := m.campaign(ctx, p, h.arguments(m, dir, seed, budget-spent))
 		if err != nil {
 			return f, fmt.Errorf("mutant %s: %w", m.ID, err)
 		}
@@ -123,30 +137,9 @@ func (h Hunt) one(ctx context.Context, m Mutant) (f Find, err error) {
 	}
 	f.Seconds = spent.Seconds()
 	if h.Shrink > 0 && f.plan != "" && f.Check != campaign.Nondeterminism {
-		f.Shrunk, err = shrinkPlan(ctx, program, f.plan, h.Shrink)
+		f.Shrunk, err = shrinkPlan(ctx, p, f.plan, h.Shrink)
 	}
 	return f, err
-}
-
-func (m Mutant) build(ctx context.Context, dir string) (program string, err error) {
-	overlay, err := m.plant(dir)
-	if err != nil {
-		return "", err
-	}
-	program = filepath.Join(dir, "understudy")
-	args := []string{"build", "-ldflags=-s -w", "-overlay", overlay, "-o", program, "./cmd/understudy"}
-	if m.FrontEnd {
-		args = []string{
-			"test", "-c", "-vet=off", "-tags", "simtest_strict", "-ldflags=-s -w -checklinkname=0",
-			"-overlay", overlay, "-o", program, "./cmd/internal/blackbox/frontend",
-		}
-	}
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = m.root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("go build of mutant %s: %w\n%s", m.ID, err, out)
-	}
-	return program, nil
 }
 
 func (h Hunt) arguments(m Mutant, dir string, seed uint64, limit time.Duration) []string {
@@ -176,10 +169,10 @@ type summary struct {
 const stuckTime = 10 * time.Minute
 
 // campaign runs scenarios until something fails or the time is over.
-func (m Mutant) campaign(ctx context.Context, program string, args []string) (s summary, cpu time.Duration, err error) {
+func (m Mutant) campaign(ctx context.Context, p program, args []string) (s summary, cpu time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stuckTime)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := p.command(ctx, args...)
 	var out, errs bytes.Buffer
 	cmd.Dir, cmd.Stdout, cmd.Stderr = m.root, &out, &errs
 	failed := cmd.Run()

@@ -1,8 +1,8 @@
 // Package mutants plants bugs into Understudy's code, each with a small patch, and hunts them in the simulator. They
 // are bugs that other replicated stores have had. A simulator that misses them would miss Understudy's own bugs too.
 //
-// The package reads the index and the patches from a source tree, and builds each mutant with go build -overlay, so the
-// program contains no code for their sake.
+// The package reads the index and the patches from a source tree, and builds the mutants with go build -overlay, so the
+// released program contains no code for their sake.
 package mutants
 
 import (

@@ -4,7 +4,6 @@ import (
 	"go/ast"
 	"go/importer"
 	"go/parser"
-	"go/printer"
 	"go/token"
 	"go/types"
 	"io"
@@ -71,25 +70,34 @@ func TestIndex(t *testing.T) {
 
 // Building every mutant takes many minutes. Type-checking them is quick, and finds the same errors.
 func TestMutantsCompile(t *testing.T) {
-	changed, folders := map[string]map[string]string{}, map[string]bool{}
-	for _, m := range ours(t) {
-		sources, err := m.Sources()
-		if err != nil {
-			t.Error(err)
-		}
-		changed[m.ID] = sources
-		for file := range sources {
-			folders["./"+path.Dir(file)] = true
-		}
+	all := ours(t)
+	combined, err := combine(all)
+	if err != nil {
+		t.Fatal(err)
 	}
 	// A short run has now checked that every patch applies.
 	if testing.Short() {
 		t.Skip("short: checks the types of every mutant")
 	}
+	builds := map[string]map[string]string{"the combined mutants": combined.sources}
+	for _, m := range all {
+		if combined.members[m.ID] {
+			continue
+		}
+		if builds["mutant "+m.ID], err = m.Sources(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	folders := map[string]bool{}
+	for _, sources := range builds { // any order: the folders are a set
+		for file := range sources {
+			folders["./"+path.Dir(file)] = true
+		}
+	}
 	loaded, err := packages.Load(&packages.Config{
 		Dir:  "../..",
 		Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps | packages.NeedExportFile | packages.NeedCompiledGoFiles,
-	}, slices.Sorted(maps.Keys(folders))...)
+	}, append(slices.Sorted(maps.Keys(folders)), "os")...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,66 +108,31 @@ func TestMutantsCompile(t *testing.T) {
 	parse := func(name string, text any) *ast.File {
 		file, err := parser.ParseFile(fset, name, text, parser.SkipObjectResolution)
 		if err != nil {
-			t.Error(err)
+			t.Fatal(err)
 		}
 		return file
 	}
 	for _, p := range loaded {
 		folder := strings.TrimPrefix(p.PkgPath, module)
-		var original []*ast.File
+		original := map[string]*ast.File{}
 		for _, name := range p.CompiledGoFiles {
-			original = append(original, parse(name, nil))
+			original[filepath.Base(name)] = parse(name, nil)
 		}
-		check := func(what string, files []*ast.File) {
-			if _, err := (&types.Config{Importer: imports}).Check(p.PkgPath, fset, files, nil); err != nil {
+		for what, sources := range builds { // any order: the builds are independent
+			files := maps.Clone(original)
+			for file, text := range sources {
+				if path.Dir(file) == folder {
+					files[path.Base(file)] = parse(file, text)
+				}
+			}
+			if maps.Equal(files, original) {
+				continue
+			}
+			if _, err := (&types.Config{Importer: imports}).Check(p.PkgPath, fset, slices.Collect(maps.Values(files)), nil); err != nil {
 				t.Errorf("%s: %v", what, err)
 			}
 		}
-		// Changes within function bodies cannot affect other files, so one check covers a mutant of each file.
-		var batches [][]*ast.File
-		batched := make([]int, len(original)) // by file
-		for _, id := range slices.Sorted(maps.Keys(changed)) {
-			files := slices.Clone(original)
-			for i, name := range p.CompiledGoFiles {
-				if source, is := changed[id][folder+"/"+filepath.Base(name)]; is {
-					files[i] = parse(name+" of mutant "+id, source)
-				}
-			}
-			if !slices.EqualFunc(files, original, haveSameDeclarations) {
-				check("mutant "+id, files)
-				continue
-			}
-			for i, file := range files {
-				if file == original[i] {
-					continue
-				}
-				if batched[i] == len(batches) {
-					batches = append(batches, slices.Clone(original))
-				}
-				batches[batched[i]][i] = file
-				batched[i]++
-			}
-		}
-		for _, files := range batches {
-			check(folder, files)
-		}
 	}
-}
-
-// haveSameDeclarations reports whether two files differ at most in the bodies of their functions.
-func haveSameDeclarations(a, b *ast.File) bool {
-	return a == b || slices.EqualFunc(a.Decls, b.Decls, func(a, b ast.Decl) bool { return withoutBody(a) == withoutBody(b) })
-}
-
-func withoutBody(d ast.Decl) string {
-	if f, is := d.(*ast.FuncDecl); is {
-		d = &ast.FuncDecl{Recv: f.Recv, Name: f.Name, Type: f.Type}
-	}
-	var text strings.Builder
-	if err := printer.Fprint(&text, token.NewFileSet(), d); err != nil {
-		panic(err)
-	}
-	return text.String()
 }
 
 func TestPatches(t *testing.T) {

@@ -1,7 +1,6 @@
 package mutants
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"path"
@@ -120,27 +119,4 @@ func (m Mutant) read(folder string) (map[string][]string, error) {
 		files[folder+"/"+filepath.Base(name)] = strings.SplitAfter(string(text), "\n")
 	}
 	return files, nil
-}
-
-// plant writes the changed files into dir, and an overlay that makes the go command use them instead of the originals.
-// It returns the path of the overlay.
-func (m Mutant) plant(dir string) (overlay string, err error) {
-	changed, err := m.Sources()
-	if err != nil {
-		return "", err
-	}
-	replace := map[string]string{}
-	for path, text := range changed { // any order: the files are independent
-		file := filepath.Join(dir, strings.ReplaceAll(path, "/", "_"))
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			return "", err
-		}
-		replace[filepath.Join(m.root, path)] = file
-	}
-	text, err := json.Marshal(struct{ Replace map[string]string }{replace})
-	if err != nil {
-		return "", err
-	}
-	overlay = filepath.Join(dir, "overlay.json")
-	return overlay, os.WriteFile(overlay, text, 0o644)
 }

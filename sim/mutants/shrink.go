@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"os/exec"
 	"slices"
 	"time"
 
@@ -25,9 +24,9 @@ type Shrunk struct {
 }
 
 // shrinkPlan minimizes the plan in a file, using a mutant's binary.
-func shrinkPlan(ctx context.Context, program, file string, limit time.Duration) (*Shrunk, error) {
+func shrinkPlan(ctx context.Context, p program, file string, limit time.Duration) (*Shrunk, error) {
 	minimal := file + ".minimal.yaml"
-	cmd := exec.CommandContext(ctx, program, "sim", "shrink", file, "--json", "--workers", "1", "--for", limit.String(), "--out", minimal)
+	cmd := p.command(ctx, "sim", "shrink", file, "--json", "--workers", "1", "--for", limit.String(), "--out", minimal)
 	out, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("sim shrink %s: %w", file, err)
@@ -41,17 +40,17 @@ func shrinkPlan(ctx context.Context, program, file string, limit time.Duration) 
 	if err != nil {
 		return nil, err
 	}
-	p, err := plan.Parse(minimal, text)
+	shrunk, err := plan.Parse(minimal, text)
 	if err != nil {
 		return nil, err
 	}
 	for _, k := range plan.Kinds() {
-		if slices.ContainsFunc(p.Strikes, func(f plan.Strike) bool { return f.Kind == k }) {
+		if slices.ContainsFunc(shrunk.Strikes, func(f plan.Strike) bool { return f.Kind == k }) {
 			s.Kinds = append(s.Kinds, k)
 		}
 	}
 	for _, f := range plan.Families() {
-		if p.Has(f) {
+		if shrunk.Has(f) {
 			s.Families = append(s.Families, f)
 		}
 	}

@@ -36,9 +36,9 @@ func newSimMutants() *cobra.Command {
 		Aliases: []string{"zoo"},
 		Short:   "Plant known bugs and check that the simulator finds them",
 		Long: `Mutants tests the simulator itself. A mutant is a patch in scenarios/mutants that plants
-a known bug. For each mutant, this command builds a patched binary and runs the mutant's
-scenarios until a check fails or the budget is spent. It needs the source tree and the go
-command. Without an ID, it tests all mutants.
+a known bug. This command builds patched binaries, and runs each mutant's scenarios until
+a check fails or the budget is spent. It needs the source tree and the go command. Without
+an ID, it tests all mutants.
 
 Two mutants act as controls: one must be caught at once, and the other changes nothing
 and must not be caught.
