@@ -435,7 +435,8 @@ func (h *heartbeats) recordContact(ctx actors.Context, m *member, b Heartbeat) {
 		ctx.Mark(markMemberBack)
 	case m.run != 0 && m.run != b.RunID:
 		ctx.Mark(markMemberRestarted)
-		ctx.Send(h.owner, peer.NodeEnded{Node: m.id}) // the member may have restarted before a refused connection could reveal its end
+		// The member may have restarted before a refused connection could reveal its end.
+		ctx.Send(h.owner, peer.NodeEnded{Node: m.id, Restarted: true})
 	}
 	if !m.hearing.Silent && m.run == b.RunID {
 		return

@@ -87,7 +87,11 @@ type NodeLiveness struct {
 
 // NodeEnded is a hint that the process of another node has ended, as in [raft.Input]. A node passes it
 // on to its peers.
-type NodeEnded struct{ Node actors.NodeID }
+type NodeEnded struct {
+	Node actors.NodeID
+	// Restarted says that a new process of that node is already running.
+	Restarted bool
+}
 
 // MapChanged comes from a peer's node, and replaces the fields of the same names in the peer's [Config].
 type MapChanged struct {

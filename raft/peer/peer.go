@@ -46,6 +46,7 @@ type Peer struct {
 	commands  commandTable
 	admin     adminRequests
 	waitlist  *waitlist.List // nil unless the replica leads and has received a blocking command
+	exited    []raft.ID      // the nodes whose waiters the next step drops
 	held      heldReplies
 	downloads Downloads
 	mirrors   *mirrorTable // nil unless the replica leads and mirrors follow it
@@ -244,6 +245,7 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.receiveTransferRequest(ctx, m, clientAt(from, m.ID))
 	case NodeEnded:
 		p.input.Ended = append(p.input.Ended, raft.ID(m.Node))
+		p.dropWaitersOf(m)
 	case Checksum:
 		p.receiveChecksum(ctx, from, m)
 	case Digest:

@@ -28,7 +28,16 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 // proposeTurns adds the waiters' commands and the waitlist's read to the next step.
 func (p *Peer) proposeTurns(ctx actors.Context) {
 	if p.waitlist != nil {
-		p.serveWaitlist(ctx, p.waitlist.BeforeStep(ctx.Now(), p.input.Ended))
+		p.serveWaitlist(ctx, p.waitlist.BeforeStep(ctx.Now(), p.exited))
+	}
+	p.exited = nil
+}
+
+// dropWaitersOf makes the next step drop the waiters of a node that has exited. After a restart, they may belong to the new
+// process, and later waiters would overtake them. Any waiters of the old process are then dropped for their silence.
+func (p *Peer) dropWaitersOf(m NodeEnded) {
+	if !m.Restarted {
+		p.exited = append(p.exited, raft.ID(m.Node))
 	}
 }
 

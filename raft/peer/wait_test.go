@@ -113,6 +113,14 @@ func TestWaitersEndWithTheirNode(t *testing.T) {
 	s.exchange("2 Ready", peer.NodeEnded{Node: operator.Node})
 }
 
+// A leader may learn of a restart only after the clients of the new process have blocked.
+func TestWaitersOfARestartedNodeKeepTheirPlaces(t *testing.T) {
+	s := leadShelf(t)
+	s.exchange("1 Parked 2 Parked", post{operator, waiter(message.Join, 1, "k")}, waiter(message.Join, 2, "k"))
+	s.exchange("", peer.NodeEnded{Node: operator.Node, Restarted: true})
+	s.exchange("1 Ready", command(3, "k"))
+}
+
 func TestWaitersAreLimited(t *testing.T) {
 	s := leadShelf(t)
 	keys := slices.Repeat([]string{strings.Repeat("k", 1<<14)}, message.MaxWaitKeys)
