@@ -31,12 +31,14 @@ func (r *run) watchLogMemory() {
 			r.failf(check.LogsWithinShare, "node %v keeps %d bytes of durable long entries of group %d in memory; all its logs may use %d bytes",
 				e.Node, report.Long, report.Group, share)
 		}
-		replaceable := 0
+		replaceable, state := 0, 0
 		for _, m := range reports[e.Node] { // any order: a sum
 			replaceable += m.Replaceable
+			state += m.State
 		}
-		if replaceable > 4*share {
-			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes", e.Node, replaceable, share)
+		if replaceable > 4*share && !r.excuses(exempt.OversizedState, replaceable <= state/20) {
+			r.failf(check.LogsWithinShare, "node %v takes no snapshot although that would free %d bytes; its logs may use %d bytes, and its data takes %d",
+				e.Node, replaceable, share, state)
 		}
 	})
 }

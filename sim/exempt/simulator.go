@@ -453,6 +453,11 @@ var (
 		Name: "unsynced-entries", Checks: "logs-within-share",
 		Reason: "Entries that are not durable yet do not count, because one command of a plan may exceed the whole share.",
 	})
+	OversizedState = simulator(Row{
+		Name: "oversized-state", Checks: "logs-within-share",
+		Reason: "Logs may exceed their share while they take at most a twentieth of the memory of the node's data. The data is then far " +
+			"larger than any budget with that share allows, and the node would otherwise spend its time on snapshots.",
+	})
 	OldRepair = simulator(Row{
 		Name: "old-repair", Checks: "ready-means-one-may-stop",
 		Reason: "Below feature level 4, a group need not tolerate a failure during its repair, because those releases drop the dead " +
