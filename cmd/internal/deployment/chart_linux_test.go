@@ -159,7 +159,8 @@ func (o operator) rollBack() {
 func (o operator) switchTLS() {
 	set := func(secret string) {
 		o.run("helm upgrade db ./chart --reuse-values --set tlsSecret=" + secret)
-		o.run("kubectl delete pods -l app.kubernetes.io/name=db && " + awaitRoller)
+		o.deletePods("-l app.kubernetes.io/name=db")
+		o.run(awaitRoller)
 		o.expect("the value", o.exec("db-1", "get greeting"), "hello")
 		o.run("kubectl rollout status statefulset/db-archive --timeout 2m")
 		o.exec("db-archive-0", "incr counter")
@@ -205,8 +206,19 @@ func (o operator) loseVolumes() {
 	if out, err := o.try("db-0", "status --timeout 2s"); err == nil {
 		o.Fatalf("a second cluster exists:\n%s", out)
 	}
-	o.run("kubectl delete configmap/db-created pod/db-0 && " + upgrade)
+	o.run("kubectl delete configmap db-created")
+	o.deletePods("db-0")
+	o.run(upgrade)
 	o.exec("db-0", "put greeting again")
+}
+
+// deletePods deletes pods, and waits until they are gone. The wait of kubectl 1.34 can hang if a StatefulSet creates a pod
+// of the same name meanwhile: https://github.com/kubernetes/kubernetes/issues/135562.
+func (o operator) deletePods(selection string) {
+	o.run("kubectl delete pods --wait=false " + selection)
+	o.await("the deletion of the pods", func() bool {
+		return o.run("kubectl get pods -o jsonpath='{.items[*].metadata.deletionTimestamp}'") == ""
+	})
 }
 
 // try stands in for "kubectl exec POD -- understudy ARGS".
