@@ -149,7 +149,7 @@ func (h Hunt) arguments(m Mutant, dir string, seed uint64, limit time.Duration) 
 	}
 	args := []string{"--json", "--stop-after", "1", "--workers", "1", "--seed", fmt.Sprint(seed), "--for", limit.String(), "--repeat", repeat}
 	if m.FrontEnd {
-		return slices.Concat([]string{"--campaign"}, args, m.Scenarios)
+		return slices.Concat([]string{"--campaign", "--workloads", m.Workloads}, args, m.Scenarios)
 	}
 	args = slices.Concat([]string{"sim", "run"}, m.Scenarios, args, []string{"--save-plans", filepath.Join(dir, "found")})
 	for _, f := range h.Without {

@@ -38,7 +38,10 @@ type Mutant struct {
 	// FrontEnd is set if Redis clients hunt the mutant through the real front end, as in 'make frontend'. Checks may then
 	// also name the checks of those clients.
 	FrontEnd bool `yaml:"frontend"`
-	Fast     bool `yaml:"fast"` // it is caught quickly, so CI hunts it
+	// Workloads, unless empty, names the only workloads that those clients run, separated by commas. Runs are then
+	// shorter, and none lacks the workload that exposes the bug.
+	Workloads string `yaml:"workloads"`
+	Fast      bool   `yaml:"fast"` // it is caught quickly, so CI hunts it
 
 	root string // the root of the source tree
 }
@@ -68,6 +71,8 @@ func Open(root string) ([]Mutant, error) {
 		switch {
 		case m.ID == "" || m.Bug == "" || (len(m.Scenarios) == 0 && m.Package == ""):
 			return nil, fmt.Errorf("%s: mutant %q needs an id, a bug and scenarios", path, cmp.Or(m.ID, m.Bug))
+		case m.Workloads != "" && !m.FrontEnd:
+			return nil, fmt.Errorf("%s: mutant %q lists workloads, which need 'frontend: true'", path, m.ID)
 		case seen[m.ID]:
 			return nil, fmt.Errorf("%s: mutant %q is listed twice", path, m.ID)
 		}

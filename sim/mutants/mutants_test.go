@@ -191,10 +191,11 @@ func TestSelect(t *testing.T) {
 
 func TestBadIndex(t *testing.T) {
 	for text, want := range map[string]string{ // any order: the iterations are independent
-		"- {id: A, bog: x}":            "bog",
-		"- {id: A, scenarios: [calm]}": `mutant "A" needs`,
-		"- {id: A, bug: x}":            `mutant "A" needs`,
-		"Rules: []\n---\n- {bog: x}":   "[3:4] unknown field",
+		"- {id: A, bog: x}":                                       "bog",
+		"- {id: A, scenarios: [calm]}":                            `mutant "A" needs`,
+		"- {id: A, bug: x}":                                       `mutant "A" needs`,
+		"Rules: []\n---\n- {bog: x}":                              "[3:4] unknown field",
+		"- {id: A, bug: x, scenarios: [calm], workloads: queues}": "need 'frontend: true'",
 		"- {id: A, bug: x, scenarios: [calm]}\n- {id: A, bug: y, scenarios: [calm]}": "listed twice",
 	} {
 		root := t.TempDir()
