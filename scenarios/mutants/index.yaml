@@ -117,7 +117,7 @@ Availability:
     checks: [connections-kept, master-kept, applications-served, TestSimulatedSubscribersSurviveOneCutLink, TestSimulatedNodeWithTwoCutLinksKeepsTheMaster]
   - rule: A master that cannot serve is replaced, whichever Sentinels the clients ask.
     mutants: [LF01, LF02]
-    checks: [applications-served, TestSimulatedMasterWithOneNeighborResigns, TestSimulatedNodesWithoutClientsReplaceTheMaster]
+    checks: [applications-served, TestSimulatedMasterWithOneNeighborResigns, TestCutOffMasterResignsOnlyForAFitNeighbor, TestSimulatedNodesWithoutClientsReplaceTheMaster]
   - rule: A node in service serves the partitions whose replicas it cannot reach.
     mutants: [LF03, LF04, LF05]
   - rule: A flapping or lossy node gets no clients and no leadership, unless the whole network flaps.
@@ -433,6 +433,8 @@ Blocking commands and streams:
   - rule: The waiters of a silent client are dropped, and get their places back if it returns.
     mutants: [G39, G40]
     checks: [waiters-are-served]
+  - rule: The waiters of a node that has just restarted keep their places.
+    mutants: [WR01]
   - rule: With keys in several partitions, the first key that is ready is popped.
     mutants: [G41]
   - rule: A timeout ends no sooner than asked, and not beside an element.
@@ -611,7 +613,7 @@ Rounds:
     mutants: [KS10, KS11, KS14]
   - rule: A decision is stamped above what its clients have seen, and below its real runs.
     mutants: [KS17, KS22]
-    checks: [session-order, round-stamps-ascend]
+    checks: [session-order, round-stamps-ascend, TestRoundIsStampedAboveWhatItsClientHasSeen]
   - rule: With many partitions, a command needs no more messages and syncs than documented.
     mutants: [KS28, KS29]
   - rule: A read across partitions sees one moment.
@@ -1042,7 +1044,7 @@ Memory and eviction:
 - id: M18.a
   bug: learners count towards the commit quorum
   source: hashicorp/raft@259e54d, openraft@beb0302b
-  scenarios: [everything]
+  scenarios: [slow-joiners, moving-members]
   checks: [progress, changes-rest-on-decisions]
 - id: M20
   bug: a follower commits entries that may differ from the leader's entries
@@ -1332,7 +1334,7 @@ Memory and eviction:
 - id: D22
   bug: a leader forgets its recent grants when it reads a follower's report
   package: kv/internal/space
-  checks: [TestNodeCanAlwaysRestartAndCompact]
+  checks: [TestBurstWaitsForTheReportOfASmallFollower]
 - id: D23
   bug: a replica's report erases a grant that is on its way to the replica
   package: kv/internal/space
@@ -1344,7 +1346,7 @@ Memory and eviction:
 - id: D25
   bug: a leader counts the slack of a follower with a large volume twice
   package: kv/internal/space
-  checks: [TestNodeCanAlwaysRestartAndCompact]
+  checks: [TestAnswers]
 - id: D26
   bug: a burst of short commands takes the space for a compaction before it is applied
   package: kv/internal/space
@@ -1662,7 +1664,7 @@ Memory and eviction:
   checks: [ready-means-one-may-stop]
 - id: E23
   bug: a node reports ready before its replicas have caught up
-  scenarios: [replaced-nodes, long-absences, slow-moves]
+  scenarios: [damaged-moves, short-absences]
   checks: [ready-means-one-may-stop]
 - id: E24
   bug: a member is removed because a new node briefly took its address
@@ -1717,7 +1719,7 @@ Memory and eviction:
   checks: [linearizability]
 - id: T08
   bug: keys expire by log timestamps, which run ahead after an election
-  scenarios: [expiring-keys]
+  scenarios: [expiring-fields, expiring-keys]
   checks: [keys-expire-on-time, the-majority-keeps-time]
 - id: T09
   bug: a leader sets no timer for the next key to expire
@@ -1738,7 +1740,7 @@ Memory and eviction:
 - id: T13
   bug: other nodes keep treating a node as out of memory after memory is freed
   scenarios: [full-memory]
-  checks: [memory-is-limited]
+  checks: [memory-is-limited, linearizability]
 - id: T14
   bug: WATCH misses a key that was created and then deleted
   scenarios: [all-types]
@@ -1786,7 +1788,7 @@ Memory and eviction:
 - id: L04
   bug: reads are answered between the slices of a long write
   scenarios: [large-commands]
-  checks: [no-panic, linearizability, state-machine-safety]
+  checks: [reads-are-fresh, no-panic, linearizability, state-machine-safety]
 - id: L05
   bug: a retried command that was sent in pieces runs again instead of returning its stored reply
   scenarios: [large-commands]
@@ -2034,7 +2036,7 @@ Memory and eviction:
 - id: G49
   bug: the fetch of a large snapshot is abandoned although pieces are still arriving
   scenarios: [slow-links]
-  checks: [convergence, progress]
+  checks: [convergence, progress, moves-end]
 - id: G50
   bug: a node stops its replicas when the directory group loses its majority
   scenarios: [growing-clusters]
@@ -2225,7 +2227,7 @@ Memory and eviction:
 - id: S12
   bug: a session read treats a key as absent that has expired only by the replica's clock
   scenarios: [sessions]
-  checks: [sequential-consistency]
+  checks: [sequential-consistency, keys-expire-on-time]
 - id: S13
   bug: a follower shows a key that has expired by its clock
   scenarios: [leaderless-reads]
@@ -2351,7 +2353,7 @@ Memory and eviction:
 - id: P02
   bug: a collection is changed in place while a snapshot is writing it
   scenarios: [all-types]
-  checks: [no-panic, recovery, state-machine-safety]
+  checks: [replicas-agree, no-panic, recovery, state-machine-safety]
 - id: P03
   bug: COPY shares a value that is later changed in place
   scenarios: [all-types]
@@ -2405,7 +2407,7 @@ Memory and eviction:
 - id: DB05
   bug: a snapshot keeps the old content of changed keys only in database 0
   scenarios: [databases]
-  checks: [recovery, no-panic]
+  checks: [replicas-agree, recovery, no-panic]
 - id: DB06
   bug: FLUSHDB empties all databases
   scenarios: [databases]
@@ -2826,8 +2828,8 @@ Memory and eviction:
   checks: [steps-run-if-decided]
 - id: KS14
   bug: a coordinator of an earlier term can open an epoch
-  scenarios: [fallen-coordinators]
-  checks: [coordinators-are-fenced]
+  checks: [TestSnapshotKeepsAPendingStep]
+  package: kv/store
 - id: KS15
   bug: a result is reused although a wrong guess has changed its operation
   scenarios: [transfers, hot-queues]
@@ -2838,8 +2840,8 @@ Memory and eviction:
   checks: [steps-run-if-decided]
 - id: KS17
   bug: the coordinator drops the timestamp that a client has seen
-  scenarios: [transfers, fallen-coordinators]
-  checks: [session-order, sequential-consistency]
+  checks: [TestRoundIsStampedAboveWhatItsClientHasSeen]
+  package: kv/internal/coordinator
 - id: KS18
   bug: the real run of a step uses the store's clock
   scenarios: [fallen-coordinators]
@@ -3063,6 +3065,7 @@ Memory and eviction:
   scenarios: [frozen-masters, moving-fences]
   checks: [former-masters-fenced]
   frontend: true
+  workloads: switches
 - id: SW03
   bug: a planned switch is announced while the master's clients have commands in flight
   scenarios: [planned-switches]
@@ -3083,6 +3086,7 @@ Memory and eviction:
   scenarios: [lasting-faults]
   checks: [applications-served]
   frontend: true
+  workloads: applications
 - id: AP02
   bug: a node that cannot serve accepts new standalone connections
   scenarios: [lasting-faults]
@@ -3117,8 +3121,8 @@ Memory and eviction:
 # Partial cuts, flapping links and distance
 - id: LF01
   bug: a master that is cut off but still reaches a neighbor keeps its role
-  package: kv/server/resp
-  checks: [TestSimulatedMasterWithOneNeighborResigns]
+  package: kv/server/resp/internal/failover
+  checks: [TestCutOffMasterResignsOnlyForAFitNeighbor]
 - id: LF02
   bug: a node watches the master only after its first client
   package: kv/server/resp
@@ -3202,14 +3206,16 @@ Memory and eviction:
   checks: [TestNchanFindsOnlyTrueReplicas]
 - id: SX09
   bug: CLUSTER SLOTS names only the leaders
-  scenarios: [leader-crash]
   checks: [slots-converge]
+  scenarios: [leader-crash]
   frontend: true
+  workloads: slots
 - id: SX10
   bug: INFO contradicts CLUSTER NODES on a cluster connection
   scenarios: [leader-crash]
   checks: [slots-converge]
   frontend: true
+  workloads: slots
 - id: SX11
   bug: a standby counts its master's keys without READONLY
   package: kv/server/resp
@@ -3332,6 +3338,7 @@ Memory and eviction:
   scenarios: [transfers]
   checks: [keyspace-linearizable]
   frontend: true
+  workloads: keyspace
 - id: KS23
   bug: a value that is copied across partitions loses its TTL
   scenarios: [transfers]
@@ -3401,7 +3408,7 @@ Memory and eviction:
 - id: PC05
   bug: a waiter stays at the old partition of its key
   scenarios: [moving-keys]
-  checks: [waiters-are-served]
+  checks: [waiters-are-served, calls-are-tried-to-the-end]
 - id: PC06
   bug: a group forgets its sessions with its last key, as if it were removed while a retry is still possible
   scenarios: [changing-partitions]
@@ -3425,7 +3432,7 @@ Memory and eviction:
 - id: PC11
   bug: a node follows the messages of an added group from the present instead of the beginning
   scenarios: [moving-channels]
-  checks: [messages-have-no-gaps]
+  checks: [messages-have-no-gaps, subscribers-catch-up]
 - id: PC12
   bug: the subscribers of a shard channel stay connected when it moves
   scenarios: [moving-channels]
@@ -3484,7 +3491,7 @@ Memory and eviction:
   checks: [TestLeaderSweepsForAFullDisk]
 - id: RS02
   bug: a full follower that stores no entries makes its group refuse writes
-  scenarios: [full-minorities, full-minority-disks]
+  scenarios: [full-minorities]
   checks: [availability]
 - id: RS03
   bug: a leader evicts for a follower that stores no entries
@@ -3496,8 +3503,8 @@ Memory and eviction:
   checks: [TestFullDiskOfFaultyNodeSetsNoLimit]
 - id: RS05
   bug: a leader admits data for which its follower has no space
-  scenarios: [full-minority-disks]
-  checks: [availability]
+  checks: [TestAnswers]
+  package: kv/internal/space
 - id: RS06
   bug: a direct read gets the wall clock only if a key expires
   package: kv/server/resp
@@ -3542,7 +3549,7 @@ Memory and eviction:
 - id: KN01
   bug: a snapshot loses the setting of keyspace notifications
   scenarios: [key-events]
-  checks: [key-events-in-order, subscribers-catch-up, expiry-is-announced]
+  checks: [key-events-in-order, subscribers-catch-up, expiry-is-announced, replicas-agree]
 - id: KN02
   bug: an added partition does not get the setting of keyspace notifications
   scenarios: [moving-events]
@@ -3746,8 +3753,8 @@ Memory and eviction:
   checks: [availability]
 - id: AV07
   bug: a client that only waits in BLPOP does not notice that its leader is silent
-  scenarios: [lasting-faults]
-  checks: [availability]
+  checks: [TestWaiting]
+  package: kv/router
 - id: AV08
   bug: no node relays calls across partitions to a coordinator that the client cannot reach
   scenarios: [idle-cores]
@@ -3796,7 +3803,7 @@ Memory and eviction:
 - id: SE04
   bug: each read of a divided series gets the result of the next read
   scenarios: [calm-features]
-  checks: [loads-apply-once]
+  checks: [loads-apply-once, errors-documented]
   frontend: true
 - id: SE05
   bug: a series of reads shares a command with writes, which run twice if it is divided
@@ -3909,6 +3916,7 @@ Memory and eviction:
   scenarios: [calm-features]
   checks: [paused-clients-kept]
   frontend: true
+  workloads: laggards
 - id: PA04
   bug: a blocked client that has left behind many commands takes a job
   scenarios: [calm-features]
@@ -4045,7 +4053,7 @@ Memory and eviction:
 - id: WM02
   bug: a command that exceeds its first allowance keeps its writes, and runs again
   scenarios: [working-memory]
-  checks: [linearizability]
+  checks: [linearizability, sequential-consistency]
 - id: WM03
   bug: one grant of working memory serves all heavy requests of a replica
   package: raft/peer
@@ -4564,7 +4572,7 @@ Memory and eviction:
 - id: HW01
   bug: the permit does not pass to a heavy write that waits for it
   scenarios: [heavy-writes]
-  checks: [progress, convergence]
+  checks: [progress, convergence, leaders-take-work]
 - id: HW02
   bug: a heavy write continues without the permit
   scenarios: [heavy-writes]
@@ -4575,9 +4583,10 @@ Memory and eviction:
   checks: [replicas-agree, exactly-once]
 - id: PG01
   bug: a count across partitions includes the expired keys that its lock has left
+  checks: [purges-exact]
   scenarios: [expiring-keys]
   frontend: true
-  checks: [purges-exact]
+  workloads: purges
 - id: LB01
   bug: the disk of a node that is left behind still counts
   package: raft/peer
@@ -4669,7 +4678,7 @@ Memory and eviction:
 - id: MC04
   bug: disks that fill together are left behind
   scenarios: [healing-volumes]
-  checks: [disk-is-limited]
+  checks: [disk-is-limited, balance-is-safe]
 - id: MC05
   bug: a node with poor links keeps its leaderships
   scenarios: [lossy-minorities]
@@ -4787,9 +4796,10 @@ Memory and eviction:
   frontend: true
 - id: FU07
   bug: keys move before all partitions have the libraries
-  scenarios: [changing-partitions]
   checks: [libraries-linearizable]
+  scenarios: [changing-partitions]
   frontend: true
+  workloads: functions
 - id: FU08
   bug: a library keeps its variables between calls
   scenarios: [changing-partitions]
@@ -4943,12 +4953,18 @@ Memory and eviction:
   scenarios: [long-keys]
   checks: [events-complete, caches-invalidated, invalidations-prompt]
   frontend: true
+  workloads: events,caches
 - id: TM01
   bug: a move leaves the last result of TIME behind
   scenarios: [resized-backups, resized-archives]
   checks: [script-time-rises]
   frontend: true
+  workloads: times
 - id: LB06
   bug: a follower that is left behind spends its reserve on data that a distant voter is about to commit
   package: raft/peer
   checks: [TestFollowerThatIsLeftBehindStoresDataOnlyIfItIsNeeded]
+- id: WR01
+  bug: a leader drops the waiters of a new process when it learns that the old process has exited
+  package: raft/peer
+  checks: [TestWaitersOfARestartedNodeKeepTheirPlaces]

@@ -96,3 +96,17 @@ func TestTimeRisesWhenAKeyMovesToAnEarlierClock(t *testing.T) {
 		w.Run(20 * time.Millisecond)
 	}
 }
+
+// The client has seen a stamp that is ahead of all clocks, so only its request can carry that stamp to the coordinator.
+func TestRoundIsStampedAboveWhatItsClientHasSeen(t *testing.T) {
+	w := newWorld(t)
+	first := w.start("MSET b 0 c 0")
+	w.expect(first, "[OK]")
+	seen := first[0].Stamp + uint64(800*time.Millisecond)
+	w.Send(client, router.Observed{Stamp: seen})
+	second := w.start("MSET b 1 c 1")
+	w.expect(second, "[OK]")
+	if second[0].Stamp <= seen {
+		t.Errorf("the round has stamp %d, although its client has seen stamp %d", second[0].Stamp, seen)
+	}
+}

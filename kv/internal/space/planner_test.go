@@ -133,6 +133,7 @@ func TestAnswers(t *testing.T) {
 	spentFollower.follower.Credit = noCredit
 	nearlySpentFollower := reclaimingFollower
 	nearlySpentFollower.follower.Credit = 128
+	largeFollower := situation{available: 1100 * mb, replica: data, follower: Capacity{Credit: 8 * mb, Slack: 100 * mb}}
 	stalledFollower := smallFollower
 	stalledFollower.replica = peer.DiskUse{Leads: true, Pending: 4 * mb}
 	for _, c := range []struct {
@@ -175,9 +176,12 @@ func TestAnswers(t *testing.T) {
 		{"a backlog that would use the last quarter of the base", situation{available: 4 * mb, replica: data}, peer.Backlog, 100, peer.SpaceAnswer{}},
 		{"a write for a full follower", fullFollower, peer.NewGrowth, 1, peer.SpaceAnswer{}},
 		{"a write for a follower with a small volume", smallFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{}},
+		{"a write that fits twice on a small follower, but not three times", smallFollower, peer.NewGrowth, 4 * mb, peer.SpaceAnswer{}},
 		{"a write for a follower that is compacting", reclaimingFollower, peer.NewGrowth, 10 * mb, peer.SpaceAnswer{Busy: true}},
 		{"a write for a compacting follower without credit", spentFollower, peer.NewGrowth, 1000, peer.SpaceAnswer{Busy: true}},
 		{"a write that a small follower has credit for", smallFollower, peer.NewGrowth, mb, peer.SpaceAnswer{Granted: true}},
+		{"a long command that takes half of a large follower's slack", largeFollower, peer.NoGrowth, 25 * mb, peer.SpaceAnswer{Granted: true}},
+		{"a long command that would take most of that slack", largeFollower, peer.NoGrowth, 40 * mb, peer.SpaceAnswer{}},
 		{"a write behind uncommitted entries that need this credit", stalledFollower, peer.NewGrowth, mb, peer.SpaceAnswer{Busy: true}},
 		{"a long deletion for a follower that is compacting", reclaimingFollower, peer.Deletion, 10 * mb, peer.SpaceAnswer{Busy: true}},
 		{"a short command for a full follower", fullFollower, peer.NoGrowth, mb, peer.SpaceAnswer{Granted: true}},

@@ -8,6 +8,7 @@ import (
 	"net"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -116,7 +117,7 @@ func roundTrip(t *testing.T, c net.Conn, commands, want string) {
 	if encrypted, ok := c.(*tls.Conn); ok {
 		plain = encrypted.NetConn()
 	}
-	raw, _ := plain.(*net.TCPConn).SyscallConn()
+	raw, _ := plain.(syscall.Conn).SyscallConn()
 	raw.Control(func(fd uintptr) { unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_QUICKACK, 0) })
 	io.WriteString(c, commands)
 	got := make([]byte, len(want))
@@ -181,6 +182,11 @@ func TestResetDoesNotConfirmAnUnsentReply(t *testing.T) {
 	}
 }
 
+// A bytewiseConn keeps TLS from reading ahead, so that a record behind the last reply stays unread.
+type bytewiseConn struct{ *net.TCPConn }
+
+func (c bytewiseConn) Read(p []byte) (int, error) { return c.TCPConn.Read(p[:min(len(p), 1)]) }
+
 func TestQuitWithTLSRepeatsNothing(t *testing.T) {
 	const workers = 10
 	paths := tcptest.NewAuthority(t).Issue(t.TempDir(), tcptest.Leaf{})
@@ -196,18 +202,20 @@ func TestQuitWithTLSRepeatsNothing(t *testing.T) {
 	f.turnOnRedelivery(workers, "job")
 	go s.Serve(tcp.Secure(l, &tls.Config{Certificates: []tls.Certificate{certificate}}, "", nil))
 	for i := range workers {
-		c, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{InsecureSkipVerify: true})
+		raw, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
+		c := tls.Client(bytewiseConn{raw.(*net.TCPConn)}, &tls.Config{InsecureSkipVerify: true})
 		if i%2 == 0 {
 			roundTrip(t, c, "RPOP q\r\n", "$3\r\njob\r\n")
 			roundTrip(t, c, "QUIT\r\n", "+OK\r\n")
-			socket.DiscardOnClose(c)
+			socket.DiscardOnClose(raw)
 		} else {
 			roundTrip(t, c, "RPOP q\r\nQUIT\r\n", "$3\r\njob\r\n+OK\r\n")
 		}
-		c.NetConn().Close() // like most libraries, without the last record of TLS
+		time.Sleep(5 * time.Millisecond) // a premature last record would have arrived by now, but no delayed acknowledgement
+		raw.Close()                      // like most libraries, without the last record of TLS
 	}
 	if kept := keptAtShutdown(t, s, f); kept != 0 {
 		t.Errorf("%d of %d delivered elements are kept", kept, workers)

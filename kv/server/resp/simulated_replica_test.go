@@ -124,13 +124,17 @@ func TestSimulatedOwnWriteOrdersLaterReads(t *testing.T) {
 	})
 }
 
-// The follower has not yet learned of the second write when the connection watches and reads the key.
+// The node's disk is stuck, so its replica has not applied the second write when the connection watches and reads the key.
 func TestSimulatedWatchAtAReplicaLosesNoUpdate(t *testing.T) {
 	underFaults(t, func(t *testing.T, c *simtest.Cluster, prefix string) bool {
 		return atEachNode(c, func(node int) bool {
 			ctx, key, ports := t.Context(), fmt.Sprint(prefix, node), c.ReplicaAddresses()
 			conn, other := dialAt(t, c, ports[node]), dialAt(t, c, ports[(node+1)%len(ports)])
-			if conn.Set(ctx, key, 1, 0).Err() != nil || other.Incr(ctx, key).Err() != nil {
+			if conn.Set(ctx, key, 1, 0).Err() != nil || conn.Get(ctx, key).Err() != nil {
+				return false
+			}
+			c.Strike(plan.Strike{Kind: plan.StickDisk, Target: plan.On(node + 1), For: 100 * time.Millisecond})
+			if other.Incr(ctx, key).Err() != nil {
 				return false
 			}
 			for range 10 {
