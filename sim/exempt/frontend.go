@@ -404,6 +404,12 @@ var (
 		Reason: "On a simulated network that reorders messages, a distant node excuses timeouts and pauses of up to ten seconds, " +
 			"because leaders send long entries several times.",
 	})
+	DistantTinyBatches = frontEnd(Row{
+		Name: "distant-tiny-batches", Checks: "applications-served",
+		Reason: "If a plan reduces the batches of feeds to at most eight events, a distant node excuses a subscriber's pause of up " +
+			"to ten seconds. A feed sends one batch per round trip, so it then carries fewer than thirty events per second. In " +
+			"production, a batch holds 4,096 events.",
+	})
 	OrderedFailover = frontEnd(Row{
 		Name: "ordered-failover", Checks: availability + " failovers-obeyed",
 		Reason: "`SENTINEL FAILOVER`, `node lead`, and draining, removing or avoiding the master each excuse one switch. Each " +

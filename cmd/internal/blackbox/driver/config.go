@@ -117,6 +117,8 @@ type Conditions struct {
 	Throttled bool
 	// SlowAtDistance is set if a distant node completes far fewer writes in the simulation than it would in production.
 	SlowAtDistance bool
+	// TinyBatches is set if a feed sends at most eight events in each round trip.
+	TinyBatches bool
 	// LastingFrom is when the lasting faults begin, or zero if there are none.
 	LastingFrom time.Duration
 	// LargeBytes is the size from which a command is sent to its partition in pieces.

@@ -14,6 +14,8 @@ import (
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox"
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
+	"github.com/understudy-kv/understudy/kv/wire"
+	"github.com/understudy-kv/understudy/raft/scale"
 	"github.com/understudy-kv/understudy/ring"
 	"github.com/understudy-kv/understudy/sim"
 	"github.com/understudy-kv/understudy/sim/cluster"
@@ -72,11 +74,11 @@ func runScenario(t *testing.T, scenario string) {
 		if drawn {
 			p = plan.Draw(parsed, sim.Seed(seed))
 		}
-		runClients(t, c, p, nodes.settings)
+		runClients(t, c, p, nodes.settings, nodes.scale)
 	})
 }
 
-func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.Settings) {
+func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.Settings, reduction scale.Percent) {
 	healed := make(chan struct{})
 	go func() {
 		c.Faultless()
@@ -108,6 +110,7 @@ func runClients(t *testing.T, c *simtest.Cluster, p plan.Plan, settings simtest.
 	}
 	// Without lanes, the simulated network reorders messages, so a leader sends long entries several times.
 	config.Conditions.SlowAtDistance = p.Network.Lanes == 0
+	config.Conditions.TinyBatches = reduction.Count(wire.MaxBatchEvents) <= 8
 	config.Conditions.KeyOrder, config.Conditions.PartBytes = settings.KeyOrder, settings.LongValueBytes
 	config.Conditions.LargeBytes, config.Conditions.ShortTimeout = c.LargeBytes(), settings.Timeout
 	config.Conditions.UnreadBytes, config.Conditions.SnapshotPieceBytes = c.UnreadBytes(), p.Limits.Piece
@@ -164,13 +167,17 @@ func refusalsOf(c *simtest.Cluster) map[string][]driver.Period {
 	return refusals
 }
 
-// A tuner remembers the settings of the current run. The clients cannot draw them again, because simtest removes some faults from
-// the plan that it passes to the tuner.
-type tuner struct{ settings simtest.Settings }
+// A tuner remembers the settings and the scale of the current run. The clients cannot draw them again, because simtest removes
+// some faults from the plan that it passes to the tuner, and replaces its scale.
+type tuner struct {
+	settings simtest.Settings
+	scale    scale.Percent
+}
 
 func (t *tuner) Settings(p plan.Plan) simtest.Settings {
 	t.settings = drawSettings(p)
 	t.settings.Samples = true
+	t.scale = scale.Percent(p.Limits.Scale)
 	return t.settings
 }
 

@@ -164,7 +164,7 @@ func (a *applications) awaitEnd(w *driver.Workload) {
 	}
 	a.over, a.end = true, w.Now()
 	a.timeout, a.busy, a.throttled = w.Conditions.ShortTimeout, w.Conditions.Busy, w.Conditions.Throttled
-	a.static, a.slowAtDistance = w.Conditions.Static, w.Conditions.SlowAtDistance
+	a.static, a.slowAtDistance, a.tinyBatches = w.Conditions.Static, w.Conditions.SlowAtDistance, w.Conditions.TinyBatches
 }
 
 func (a *applications) continues(c *driver.Client) bool { return !a.over && !c.Canceled() }
@@ -172,10 +172,9 @@ func (a *applications) continues(c *driver.Client) bool { return !a.over && !c.C
 // A role is one connection of an application.
 type role struct {
 	*driver.Client
-	app        *application
-	track      *serviceTrack
-	subscribes bool
-	lastNode   driver.Node
+	app      *application
+	track    *serviceTrack
+	lastNode driver.Node
 	// wasAnswered is also set for a worker that has found no job, because full memory has refused all jobs so far.
 	wasAnswered bool
 }
@@ -188,7 +187,7 @@ func (app *application) startRole(w *driver.Workload, name string, step func(*ro
 		Steady:      true,
 		DialTimeout: app.timeout,
 		Address:     r.chooseNode,
-		OnBreak:     func() { app.noteBreak(r.Client, brokenConnection{who: name, subscribes: r.subscribes}) },
+		OnBreak:     func() { app.noteBreak(r.Client, brokenConnection{who: name, subscribes: r.track.subscribes}) },
 	}
 	w.Spawn(o, func(c *driver.Client) {
 		r.Client, c.Timeout = c, app.timeout
@@ -257,7 +256,7 @@ func (r *role) work() {
 
 // subscribe opens a subscription, and listens until its connection breaks or a PING is not answered.
 func (r *role) subscribe() {
-	r.subscribes = true
+	r.track.subscribes = true
 	began := r.Now()
 	handle := func(v reply.Value) (isReply bool) {
 		if len(v.Items) > 0 && string(v.Items[0].Text) == "message" {

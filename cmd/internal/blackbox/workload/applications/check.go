@@ -48,8 +48,8 @@ type serviceHistory struct {
 	faults driver.Faults
 	end    time.Duration
 	// These fields are as in [driver.Conditions].
-	timeout                                 time.Duration
-	busy, throttled, static, slowAtDistance bool
+	timeout                                              time.Duration
+	busy, throttled, static, slowAtDistance, tinyBatches bool
 	// fullUntil is when the ballast was deleted, or zero.
 	fullUntil time.Duration
 
@@ -64,9 +64,10 @@ type serviceHistory struct {
 
 // A serviceTrack is the history of one connection of an application.
 type serviceTrack struct {
-	name    string
-	timeout time.Duration
-	began   time.Duration
+	name       string
+	timeout    time.Duration
+	began      time.Duration
+	subscribes bool
 	// served has the times at which a request succeeded, or a job or a message arrived.
 	served   []time.Duration
 	servers  []string // the node of each of those times
@@ -156,7 +157,7 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 	for _, pause := range t.pauses(h.end) {
 		pause = pause.Within(stable)
 		isLate := pause.To > due && pause.Length() > steadyPause
-		if isLate && !h.excusesOutage(pause.To) && !h.excusesPause(pause, allowed) {
+		if isLate && !h.excusesOutage(pause.To) && !h.excusesPause(t, pause, allowed) {
 			return []check.Violation{driver.NewViolation(ApplicationsServed, pause.To,
 				"%s was not served for %v, although a healthy majority existed and no fault had begun since %v%s",
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
@@ -192,12 +193,19 @@ func (h *serviceHistory) excusesOutage(at time.Duration) bool {
 }
 
 // excusesPause takes a pause above steadyPause, and the pause that the guarantee allows after a fault.
-func (h *serviceHistory) excusesPause(pause driver.Period, allowed time.Duration) bool {
+func (h *serviceHistory) excusesPause(t *serviceTrack, pause driver.Period, allowed time.Duration) bool {
 	length := pause.Length() - h.slowDrainTime(pause)
 	if h.Excuses(exempt.OrderedFailover, length <= steadyPause) {
 		return true
 	}
-	return length <= allowed && (h.excusesDelay(pause.From) || h.Excuses(exempt.BusyRun, h.busy) || h.Excuses(exempt.ThrottledRun, h.throttled))
+	if length > allowed {
+		return false
+	}
+	hasDistantNode := slices.ContainsFunc(h.faults.During(pause), func(f driver.Fault) bool { return f.Distant })
+	return h.excusesDelay(pause.From) ||
+		h.Excuses(exempt.BusyRun, h.busy) ||
+		h.Excuses(exempt.ThrottledRun, h.throttled) ||
+		h.Excuses(exempt.DistantTinyBatches, t.subscribes && h.tinyBatches && hasDistantNode)
 }
 
 func (h *serviceHistory) excusesFailure(t *serviceTrack, f serviceFailure) bool {

@@ -329,6 +329,31 @@ func TestDistanceExcusesAPauseOnlyIfTheSimulationSlowsWrites(t *testing.T) {
 	}
 }
 
+func TestTinyBatchesExcuseOnlyAPauseOfASubscriberAtADistance(t *testing.T) {
+	for _, test := range []struct {
+		name                             string
+		distant, tinyBatches, subscribes bool
+		pause                            driver.Period
+		want                             string
+	}{
+		{"excused", true, true, true, between(25, 31), ""},
+		{"too long", true, true, true, between(25, 37), ApplicationsServed},
+		{"no distance", false, true, true, between(25, 31), ApplicationsServed},
+		{"larger batches", true, false, true, between(25, 31), ApplicationsServed},
+		{"a writer", true, true, false, between(25, 31), ApplicationsServed},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			fault := faultOn("a", driver.Impaired, 10, 50)
+			fault.Distant = test.distant
+			h := historyWith(fault)
+			h.tinyBatches = test.tinyBatches
+			track := trackWith(test.pause)
+			track.subscribes = test.subscribes
+			drivertest.ExpectOnly(t, test.want, h.checkServed(track, fault.Period))
+		})
+	}
+}
+
 func TestSlowDiskExcusesAPauseOnlyInAStaticCluster(t *testing.T) {
 	slow := faultOn("a", driver.Impaired, 10, 50)
 	slow.SlowDisk = true
