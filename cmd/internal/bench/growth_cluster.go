@@ -35,18 +35,18 @@ func (g *growthCluster) prepare(ctx context.Context) error {
 	if err := awaitLeaders(ctx, g.Cluster); err != nil {
 		return err
 	}
-	return g.enableBalancing(ctx)
+	return setBalancing(ctx, g.client, ring.BalanceOn)
 }
 
-// enableBalancing does nothing if the nodes' binary has no balancer.
-func (g *growthCluster) enableBalancing(ctx context.Context) error {
+// setBalancing does nothing if the nodes' binary has no balancer.
+func setBalancing(ctx context.Context, c *client.Client, mode ring.BalanceMode) error {
 	return retryUntilSettled(ctx, func() error {
-		m, err := g.client.Admin(ctx, directory.Command{})
+		m, err := c.Admin(ctx, directory.Command{})
 		if err != nil || m.Level < directory.BalanceLevel {
 			return err
 		}
-		steps := directory.Steps{Epoch: m.Epoch, Balance: &ring.Balance{Mode: ring.BalanceOn}}
-		_, err = g.client.Admin(ctx, directory.Command{Kind: directory.Reconcile, Steps: steps})
+		steps := directory.Steps{Epoch: m.Epoch, Balance: &ring.Balance{Mode: mode}}
+		_, err = c.Admin(ctx, directory.Command{Kind: directory.Reconcile, Steps: steps})
 		return err
 	})
 }

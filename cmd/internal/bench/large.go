@@ -16,6 +16,7 @@ import (
 	"github.com/understudy-kv/understudy/client"
 	"github.com/understudy-kv/understudy/cmd/internal/processes"
 	"github.com/understudy-kv/understudy/kv/reply"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // Large measures large commands and their effect on other partitions. Percent scales the size of the commands.
@@ -89,6 +90,10 @@ type LargeRow struct {
 // Measure runs the benchmark and prints its report to out. It fails if an election occurs.
 func (f *Large) Measure(ctx context.Context, out, _ io.Writer) error {
 	return f.with(ctx, 3, nil, func(cluster *processes.Cluster, c *client.Client) error {
+		// The other clients load the nodes unevenly, so the balancer would move leaders, and each move begins a new term.
+		if err := setBalancing(ctx, c, ring.BalanceOff); err != nil {
+			return err
+		}
 		const width = 12
 		if !f.JSON {
 			printLine(out, width, fmt.Sprintf("%-20s", "command"), "seconds", "others p99", "others max", "elections", "resident")

@@ -343,7 +343,8 @@ processes. Meanwhile, 200 other connections to the same node send 400 commands p
 half GET and half SET, to the other partitions. Their latency is measured from each
 command's scheduled start.
 
-The command fails if a reply is wrong or an election occurs.`,
+The command fails if a reply is wrong or an election occurs. It turns balancing off, because
+a planned move of a leader would count as an election.`,
 		Example: `  understudy bench large
   understudy bench large --percent 25`,
 		Args: cli.Exactly(0),
