@@ -225,9 +225,14 @@ func (d *drill) jumpAndReturn() {
 	}
 	d.run.makeSpace(loggedCopies, veryManyKeys, len(d.key("1000")))
 	d.putExpiring(veryManyKeys, longTTL)
-	undo, entries := d.shiftClocks(wrongBy, d.run.servers...), d.run.monitor.consensus.Committed(d.group())
-	d.submit(d.run.clients[0], d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")}))
-	d.run.waitFor(func() bool { return d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
+	undo := d.shiftClocks(wrongBy, d.run.servers...)
+	write := d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")})
+	d.submit(d.run.clients[0], write)
+	// Entries from before the jump, such as a duplicated request, may be committed before the write.
+	for waits := true; waits; waits = present() && !write.done && !d.run.over() {
+		entries := d.run.monitor.consensus.Committed(d.group())
+		d.run.waitFor(func() bool { return write.done || d.run.monitor.consensus.Committed(d.group()) > entries }, healLimit)
+	}
 	d.require(!present(), check.MajorityTime, "keys still exist after they expired by every clock")
 	undo()
 	d.sleep(expiryLag + promptly)
