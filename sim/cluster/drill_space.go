@@ -20,9 +20,16 @@ import (
 	"github.com/understudy-kv/understudy/sim/plan"
 )
 
+// spaceNewsTime is enough for a node to notice that its volume has more space, and for its heartbeat to tell the others.
+const spaceNewsTime = 500 * time.Millisecond
+
 // crowdDisk lets another process take the free space of a volume. The node must not halt.
 func (r *run) crowdDisk(s *plan.Strike, n actors.NodeID) func() {
-	return r.disks[n].Occupy(int64(s.After))
+	lift := r.disks[n].Occupy(int64(s.After))
+	return func() {
+		lift()
+		r.spaceKnownAt = r.world.Now() + spaceNewsTime
+	}
 }
 
 // largerVolumes is how many times larger some volumes are than the plan says.
@@ -291,6 +298,10 @@ func (f *filling) fill(n int) bool {
 }
 
 func (f *filling) fillUntilWarned() {
+	// Until then, a leader may refuse a write because of a follower whose volume was crowded a moment ago.
+	if wait := f.run.spaceKnownAt - f.run.world.Now(); wait > 0 {
+		f.run.world.RunUntil(f.run.over, wait)
+	}
 	f.blockedBefore = f.run.blockings()
 	for f.refused = 0; f.refused == 0 && f.worstState() == wire.DiskOK && f.fill(1); {
 		f.run.waitFor(f.converged, healLimit) // a lagging replica cannot know how much data is still to come
