@@ -406,9 +406,9 @@ var (
 	})
 	DistantTinyBatches = frontEnd(Row{
 		Name: "distant-tiny-batches", Checks: "applications-served",
-		Reason: "If a plan reduces the batches of feeds to at most eight events, a distant node excuses a subscriber's pause of up " +
-			"to ten seconds. A feed sends one batch per round trip, so it then carries fewer than thirty events per second. In " +
-			"production, a batch holds 4,096 events.",
+		Reason: "If a plan reduces the batches of feeds to at most eight events, a subscriber may pause for up to ten seconds " +
+			"while a node is distant. A feed sends one batch per round trip, so it then carries fewer than thirty events per " +
+			"second. In production, a batch holds 4,096 events.",
 	})
 	OrderedFailover = frontEnd(Row{
 		Name: "ordered-failover", Checks: availability + " failovers-obeyed",

@@ -201,11 +201,12 @@ func (h *serviceHistory) excusesPause(t *serviceTrack, pause driver.Period, allo
 	if length > allowed {
 		return false
 	}
-	hasDistantNode := slices.ContainsFunc(h.faults.During(pause), func(f driver.Fault) bool { return f.Distant })
+	explains := func(f driver.Fault) bool { return f.Distant && length-pause.Within(f.Period).Length() <= steadyPause }
+	isDueToDistance := slices.ContainsFunc(h.faults.During(pause), explains)
 	return h.excusesDelay(pause.From) ||
 		h.Excuses(exempt.BusyRun, h.busy) ||
 		h.Excuses(exempt.ThrottledRun, h.throttled) ||
-		h.Excuses(exempt.DistantTinyBatches, t.subscribes && h.tinyBatches && hasDistantNode)
+		h.Excuses(exempt.DistantTinyBatches, t.subscribes && h.tinyBatches && isDueToDistance)
 }
 
 func (h *serviceHistory) excusesFailure(t *serviceTrack, f serviceFailure) bool {

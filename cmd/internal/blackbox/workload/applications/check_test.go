@@ -338,6 +338,7 @@ func TestTinyBatchesExcuseOnlyAPauseOfASubscriberAtADistance(t *testing.T) {
 	}{
 		{"excused", true, true, true, between(25, 31), ""},
 		{"too long", true, true, true, between(25, 37), ApplicationsServed},
+		{"mostly after the distance", true, true, true, between(49, 56), ApplicationsServed},
 		{"no distance", false, true, true, between(25, 31), ApplicationsServed},
 		{"larger batches", true, false, true, between(25, 31), ApplicationsServed},
 		{"a writer", true, true, false, between(25, 31), ApplicationsServed},
@@ -349,7 +350,7 @@ func TestTinyBatchesExcuseOnlyAPauseOfASubscriberAtADistance(t *testing.T) {
 			h.tinyBatches = test.tinyBatches
 			track := trackWith(test.pause)
 			track.subscribes = test.subscribes
-			drivertest.ExpectOnly(t, test.want, h.checkServed(track, fault.Period))
+			drivertest.ExpectOnly(t, test.want, h.checkServed(track, between(10, 60)))
 		})
 	}
 }
