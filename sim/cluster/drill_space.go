@@ -298,7 +298,7 @@ func (f *filling) fill(n int) bool {
 }
 
 func (f *filling) fillUntilWarned() {
-	// Until then, a leader may refuse a write because of a follower whose volume was crowded a moment ago.
+	// A leader refuses writes for a follower with a crowded volume until it hears that the space is free again.
 	if wait := f.run.spaceKnownAt - f.run.world.Now(); wait > 0 {
 		f.run.world.RunUntil(f.run.over, wait)
 	}
