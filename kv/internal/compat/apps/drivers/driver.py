@@ -65,18 +65,24 @@ def celery(url: str) -> None:
 
 
 def rq(url: str) -> None:
-    from datetime import timedelta
+    from datetime import UTC, datetime, timedelta
 
     from redis import Redis
     from rq import Queue, Worker
+    from rq.job import Job, JobStatus
 
     queue = Queue(connection=Redis.from_url(url))
+
+    def schedule(i: int) -> Job:
+        # Before version 3.0, enqueue_in adds a job to the schedule before it saves the job. If the job becomes due
+        # between the two writes, RQ's scheduler discards it, on Redis too. The driver therefore saves the job first.
+        job = queue.create_job("operator.add", args=(i, 1), status=JobStatus.SCHEDULED)
+        job.save()
+        return queue.schedule_job(job, datetime.now(UTC) + timedelta(seconds=1))
+
     with worker("rq.cli", "worker", "--quiet", "--with-scheduler", "--url", url):
         wait_until("the worker has registered", lambda: Worker.all(queue=queue))
-        jobs = [
-            queue.enqueue("operator.add", i, 1) if i % 5 else queue.enqueue_in(timedelta(seconds=1), "operator.add", i, 1)
-            for i in steps()
-        ]
+        jobs = [queue.enqueue("operator.add", i, 1) if i % 5 else schedule(i) for i in steps()]
         for i, job in enumerate(jobs):
             wait_until(f"job {i} has its result", lambda: job.return_value(refresh=True) == i + 1)
 
