@@ -1184,7 +1184,7 @@ Memory and eviction:
 - id: M71.b
   bug: a lease survives a leadership transfer
   source: 'etcd-io/etcd#741'
-  scenarios: [deaf-leaders]
+  scenarios: [hand-overs]
   checks: [leases-are-disjoint]
 - id: M72
   bug: a leader answers reads before it has committed anything in its term
