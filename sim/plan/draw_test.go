@@ -21,7 +21,9 @@ func TestPlansJoinWhatScenariosHaveApart(t *testing.T) {
 	strikes := func(p plan.Plan, kind plan.FaultKind) bool {
 		return slices.ContainsFunc(p.Strikes, func(s plan.Strike) bool { return s.Kind == kind })
 	}
-	met, seeds := map[string]int{}, 300
+	// The rarest pair is in about one of 40 plans, and each new scenario changes all draws. In a small sample, that pair
+	// can fall below the bound by chance.
+	met, seeds := map[string]int{}, 3000
 	for seed := range sim.Seed(seeds) {
 		p := plan.Draw(s, seed)
 		if err := p.Validate(); err != nil {
