@@ -1184,8 +1184,8 @@ Memory and eviction:
 - id: M71.b
   bug: a lease survives a leadership transfer
   source: 'etcd-io/etcd#741'
-  package: raft
-  checks: [TestScripts]
+  scenarios: [deaf-leaders]
+  checks: [leases-are-disjoint]
 - id: M72
   bug: a leader answers reads before it has committed anything in its term
   source: 'etcd-io/etcd#7331, tikv#6340'

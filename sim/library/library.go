@@ -24,7 +24,7 @@ var order = []string{
 	"heavy-journals", "slow-captures", "slow-snapshots", "slow-links", "thin-links", "busy-catch-up",
 	"dead-clients", "stalled-disks", "exhausted-files",
 	"stuck-leaders", "unequal-servers", "deposed-leaders", "returning-leaders",
-	"fallen-leaders", "crowded-leaders", "hand-overs", "dead-successors", "moving-members",
+	"fallen-leaders", "crowded-leaders", "hand-overs", "deaf-leaders", "dead-successors", "moving-members",
 	"quick-returns", "early-hosts", "slow-joiners", "dying-members", "crashing-leavers",
 	"full-disks",
 	"damaged-disks", "rotten-snapshots", "absent-and-damaged", "stale-disks", "failing-disks", "waking-groups", "idle-groups",

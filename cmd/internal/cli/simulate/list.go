@@ -34,8 +34,8 @@ var scenarioGroups = []struct {
 		"clocks-and-members",
 	}},
 	{"Elections and leadership", []string{
-		"deposed-leaders", "returning-leaders", "fallen-leaders", "hand-overs", "dead-successors", "waking-groups",
-		"idle-groups", "placed-leaders", "frozen-masters", "moving-fences", "planned-switches",
+		"deposed-leaders", "returning-leaders", "fallen-leaders", "hand-overs", "deaf-leaders", "dead-successors",
+		"waking-groups", "idle-groups", "placed-leaders", "frozen-masters", "moving-fences", "planned-switches",
 	}},
 	{"Availability under lasting faults", []string{
 		"ordinary-failovers", "lasting-faults", "healthy-cores", "idle-cores", "loaded-cores", "ailing-nodes",
