@@ -43,6 +43,13 @@ func (ds *Downloads) Cut(ctx actors.Context, r *message.Response, pieceBytes int
 	r.Body, r.Download, r.Length = d.body[:n], d.handle, len(d.body)
 }
 
+// replace gives another body to a response that was cut but not yet sent, and drops the download of the former body.
+func (ds *Downloads) replace(ctx actors.Context, r *message.Response, body []byte, pieceBytes int) {
+	*ds = slices.DeleteFunc(*ds, func(d download) bool { return d.handle == r.Download })
+	r.Body, r.Download, r.Length = body, 0, 0
+	ds.Cut(ctx, r, pieceBytes)
+}
+
 // Fetch returns the answer to a request for a piece. The last piece ends the download.
 func (ds *Downloads) Fetch(q message.Request, now time.Duration) message.Response {
 	r := message.Response{Outcome: message.Piece, Download: q.Download, Offset: q.Offset}

@@ -130,10 +130,8 @@ func (p *Peer) emit(ctx actors.Context, e raft.Entry, result []byte) (holdReply 
 		return false
 	}
 	m := Emitted{Group: p.config.Group, Stamp: e.Stamp, Events: events}
-	if c := p.clientOf(e); c != nil && p.feed.demand.Followed && !p.machine.MetLock(result) {
-		if c.PieceBytes == 0 || len(result) <= c.PieceBytes { // the feed cannot change a download
-			m.Result = result
-		}
+	if p.clientOf(e) != nil && p.feed.demand.Followed && !p.machine.MetLock(result) {
+		m.Result = result
 	}
 	ctx.Send(p.config.Feed, m)
 	return m.Result != nil

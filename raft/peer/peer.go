@@ -168,7 +168,7 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		p.receiveDemand(m)
 		return
 	case Delivered:
-		p.held.endFeedHold(ctx, m)
+		p.held.endFeedHold(ctx, m, &p.downloads)
 		return
 	case nextTurn:
 		p.backlog.yielding = false

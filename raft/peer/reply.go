@@ -97,13 +97,14 @@ func (t *heldReplies) findRepeated(reply *heldReply) *heldReply {
 }
 
 // endFeedHold ends the feed's hold on the reply to an entry, and replaces the reply's result.
-func (t *heldReplies) endFeedHold(ctx actors.Context, m Delivered) {
+func (t *heldReplies) endFeedHold(ctx actors.Context, m Delivered, downloads *Downloads) {
 	i := slices.IndexFunc(t.list, func(h *heldReply) bool { return h.forFeed && h.response.Stamp == m.Stamp })
 	if i < 0 {
 		return // the entry was a tick, or the reply to a copy has replaced its reply
 	}
 	h := t.list[i]
-	h.response.Body, h.forFeed = m.Result, false
+	h.forFeed = false
+	downloads.replace(ctx, &h.response, m.Result, h.to.PieceBytes)
 	if h.release(ctx) {
 		t.list = slices.Delete(t.list, i, i+1)
 	}

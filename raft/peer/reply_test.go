@@ -99,8 +99,25 @@ func TestFeedReleasesTheReplyOfItsEntry(t *testing.T) {
 	s.exchange("1 Done first", peer.Delivered{Stamp: m.applied[1].Stamp, Result: []byte("first")})
 }
 
-// The feed would replace the first piece with the whole result.
-func TestDownloadIsNotHeldForFeed(t *testing.T) {
-	s, _ := leadFollowed(t)
-	s.exchange("1 Done "+strings.Repeat("x", 100), inPieces(command(1, strings.Repeat("x", 200))))
+func TestLongReplyWaitsForTheFeedAndHasItsResult(t *testing.T) {
+	s, m := leadFollowed(t)
+	s.exchange("", inPieces(command(1, strings.Repeat("x", 200))))
+	counted := strings.Repeat("y", 100) + "counted"
+	answerTo := func(sent actors.Message) (r message.Response) {
+		s.turn(sent)
+		for _, e := range s.take() {
+			if response, is := e.Message.(message.Response); is {
+				r = response
+			}
+		}
+		return r
+	}
+	first := answerTo(peer.Delivered{Stamp: m.applied[1].Stamp, Result: []byte(counted)})
+	if string(first.Body) != counted[:100] || first.Length != len(counted) {
+		t.Fatalf("the first piece is %q of %d bytes, want %q of %d", first.Body, first.Length, counted[:100], len(counted))
+	}
+	rest := answerTo(inPieces(message.Request{ID: 1, Download: first.Download, Offset: 100}))
+	if string(rest.Body) != "counted" {
+		t.Errorf("the second piece is %q, want %q", rest.Body, "counted")
+	}
 }

@@ -4968,3 +4968,7 @@ Memory and eviction:
   bug: a leader drops the waiters of a new process when it learns that the old process has exited
   package: raft/peer
   checks: [TestWaitersOfARestartedNodeKeepTheirPlaces]
+- id: WR02
+  bug: a reply that needs several pieces does not wait for the feed, so PUBLISH reports no receivers
+  package: raft/peer
+  checks: [TestLongReplyWaitsForTheFeedAndHasItsResult]
