@@ -386,6 +386,13 @@ var (
 			"because it never retransmits them, and in planned work with the smallest log memory. Requests may then fail, and a " +
 			"node may notice a closed connection late. An application must still be served every ten seconds.",
 	})
+	CutOfOnlyVoter = frontEnd(Row{
+		Name: "cut-of-only-voter", Checks: "closed-clients-ignored",
+		Reason: "The only voter of a group cannot tell a network cut from the failure of the other nodes, which it must outlast. So it " +
+			"may start commands of clients that left during the cut. This is excused only while no group has a majority without that " +
+			"node, as when a new cluster gains its first replicas. It is never excused after a pause.",
+		Manual: "start/guarantees.md#changes-of-the-master",
+	})
 	ThrottledRun = frontEnd(Row{
 		Name: "throttled-run", Checks: "applications-served",
 		Reason: "Clients can saturate nodes whose plan has tiny limits for bandwidth, batches, queues or load. A request may then " +

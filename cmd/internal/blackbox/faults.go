@@ -116,7 +116,8 @@ func oneWayFaults(p plan.Plan) (periods []driver.Period) {
 // effectsOf returns what a strike does at once. The samples show what follows from damage, clocks and changes of members.
 func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 	f := driver.Fault{Period: driver.Period{From: s.At, To: s.At + s.For}}
-	f.Unreachable = s.Kind == plan.Pause || (s.Kind == plan.Isolate && s.Clients)
+	f.Paused = s.Kind == plan.Pause
+	f.Unreachable = f.Paused || (s.Kind == plan.Isolate && s.Clients)
 	onNode := func(effect driver.Effect, silent bool) []driver.Fault {
 		f.Effect, f.Node, f.Silent = effect, address(s.Struck), silent
 		return []driver.Fault{f}
@@ -179,7 +180,7 @@ func effectsOfAbsence(a plan.Absence, servers int, address func(node int) string
 	case a.Kind == plan.Down:
 		f.Effect = driver.Down
 	case a.Kind == plan.Silent || a.Kind == plan.Paused:
-		f.Silent, f.Unreachable = true, true
+		f.Silent, f.Unreachable, f.Paused = true, true, a.Kind == plan.Paused
 	case f.Distant || a.Kind.OfDisk() || f.Lossy:
 		f.Effect = driver.Impaired
 	}

@@ -39,6 +39,8 @@ type Fault struct {
 	FlapTime time.Duration
 	// Unreachable is set if the node's process certainly receives nothing from clients.
 	Unreachable bool
+	// Paused is set if the node's process does not run.
+	Paused bool
 	// FullDisk is set if another program keeps the node's volume full.
 	FullDisk bool
 	// SlowDisk is set if all syncs of the node are slow.

@@ -2,6 +2,7 @@ package switches
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/cmd/internal/blackbox/driver"
@@ -36,8 +37,11 @@ func (h *history) startBalancedClients(w *driver.Workload) {
 func (h *history) expectUnreadWritesIgnored(w *driver.Workload) {
 	faults := w.InjectedFaults()
 	for _, u := range h.unanswered {
+		if !u.wasUnread(faults) || w.Excuses(exempt.CutOfOnlyVoter, u.isCutOfOnlyVoter(faults)) {
+			continue
+		}
 		// A lost packet can delay the end of a connection for any time.
-		if u.wasUnread(faults) && !w.Excuses(exempt.BusyRun, w.Conditions.Busy) {
+		if !w.Excuses(exempt.BusyRun, w.Conditions.Busy) {
 			reason := fmt.Sprintf("its client sent INCR at %v and left at %v, while %s was paused or unreachable", u.From, u.To, u.node)
 			h.expect(expectation{key: u.key, rule: ClosedClientsIgnored, reason: reason})
 		}
@@ -55,4 +59,23 @@ func (u unansweredWrite) wasUnread(faults driver.Faults) bool {
 	}
 	f := own[0]
 	return f.Unreachable && f.Length() >= minLength && f.Contains(u.From-injectionTime) && f.Contains(u.To+travelTime)
+}
+
+// isCutOfOnlyVoter reports whether the network fault of an unread write hit the only voter of some group, while no group had a
+// majority without that node.
+func (u unansweredWrite) isCutOfOnlyVoter(faults driver.Faults) bool {
+	if faults.Of(u.node, u.Period)[0].Paused {
+		return false
+	}
+	isOnlyVoter := false
+	for _, q := range faults.Quorums {
+		if !q.Contains(u.To) {
+			continue
+		}
+		if len(q.Voters) > 2 || !slices.Contains(q.Voters, u.node) {
+			return false
+		}
+		isOnlyVoter = isOnlyVoter || len(q.Voters) == 1
+	}
+	return isOnlyVoter
 }

@@ -32,14 +32,22 @@ func TestChecks(t *testing.T) {
 			q.check(w.Client)
 		}
 	}
-	paused := func(from, to time.Duration) func(*writer) {
+	unreachable := func(from, to time.Duration, isPause bool, groups [][]string) func(*writer) {
 		return func(w *writer) {
-			pause := driver.Fault{Period: driver.Period{From: from * time.Second, To: to * time.Second}, Node: "a", Unreachable: true}
-			w.Faults = func() driver.Faults { return driver.Faults{List: []driver.Fault{pause}} }
+			period := driver.Period{From: from * time.Second, To: to * time.Second}
+			faults := driver.Faults{List: []driver.Fault{{Period: period, Node: "a", Unreachable: true, Paused: isPause}}}
+			for _, voters := range groups {
+				faults.Quorums = append(faults.Quorums, driver.Quorum{Period: period, Voters: voters})
+			}
+			w.Faults = func() driver.Faults { return faults }
 			w.history.unanswered = []unansweredWrite{{driver.Period{From: 2 * time.Second, To: 4 * time.Second}, k, "a"}}
 			w.history.expectUnreadWritesIgnored(w.Workload)
 		}
 	}
+	paused := func(from, to time.Duration, groups ...[]string) func(*writer) {
+		return unreachable(from, to, true, groups)
+	}
+	cut := func(groups ...[]string) func(*writer) { return unreachable(1, 5, false, groups) }
 	for _, test := range []struct {
 		name string
 		act  func(*writer)
@@ -57,6 +65,10 @@ func TestChecks(t *testing.T) {
 		{"sent and closed during a pause", paused(1, 5), ClosedClientsIgnored},
 		{"sent before a pause", paused(3, 5), ""},
 		{"closed after a pause", paused(1, 3), ""},
+		{"pause of the only voter", paused(1, 5, []string{"a"}), ClosedClientsIgnored},
+		{"cut of the only voter", cut([]string{"a"}, []string{"a", "b"}), ""},
+		{"cut of one of two voters", cut([]string{"a", "b"}), ClosedClientsIgnored},
+		{"cut while another group works", cut([]string{"a"}, []string{"a", "b", "c"}), ClosedClientsIgnored},
 		{"prompt reply", func(w *writer) { w.repeat(driver.Plain, k.read()) }, ""},
 		{"error reply", func(w *writer) { w.try(driver.Plain, w.raise(k)) }, PlannedPausesShort},
 		{"no reply", func(w *writer) { w.repeat(driver.Plain, driver.Read("PING")) }, PlannedPausesShort},
