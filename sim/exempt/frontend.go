@@ -403,7 +403,8 @@ var (
 		Name: "short-cuts", Checks: "applications-served flapping-nodes-left",
 		Reason: "Cuts below 1.5 seconds act like packet loss. While they recur, they excuse timeouts and pauses of up to ten " +
 			"seconds, and their node may keep its clients. Within 30 seconds of the first cut, it may withdraw and close each " +
-			"connection once.",
+			"connection once. It may refuse the same client again for the length of one cut and half a second, because it " +
+			"cannot report its withdrawal during a cut.",
 		Manual: "start/guarantees.md#availability",
 	})
 	DistantWithoutLanes = frontEnd(Row{

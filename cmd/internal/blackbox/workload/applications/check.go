@@ -163,12 +163,13 @@ func (h *serviceHistory) checkServed(t *serviceTrack, stable driver.Period) []ch
 				t.name, rounded(pause.Length()), rounded(stable.From), t.lastFailure(pause))}
 		}
 	}
-	handedOver := false
+	var handover *serviceFailure
 	for _, f := range t.failures {
 		switch {
 		case f.From <= due || f.To >= stable.To || h.excusesOutage(f.From):
-		case !handedOver && (h.Excuses(exempt.SlowMaster, h.isSlowMastersHandover(t, f)) || h.Excuses(exempt.ShortCuts, h.isLateWithdrawal(t, f))):
-			handedOver = true
+		case handover == nil && (h.Excuses(exempt.SlowMaster, h.isSlowMastersHandover(t, f)) || h.Excuses(exempt.ShortCuts, h.isLateWithdrawal(t, f))):
+			handover = &f
+		case handover != nil && h.Excuses(exempt.ShortCuts, h.isUnheardWithdrawal(t, *handover, f)):
 		case !h.excusesFailure(t, f):
 			return []check.Violation{driver.NewViolation(ApplicationsServed, f.To,
 				"a request of %s failed, although a healthy majority existed and no fault had begun since %v: %s",
@@ -237,6 +238,14 @@ func hasShortCuts(f driver.Fault) bool { return f.FlapTime > 0 && f.FlapTime < n
 func (h *serviceHistory) isLateWithdrawal(t *serviceTrack, f serviceFailure) bool {
 	mayWithdraw := func(one driver.Fault) bool { return hasShortCuts(one) && f.To <= one.From+containTime }
 	return !f.isReply && f.Length() < t.timeout && slices.ContainsFunc(h.faults.Of(f.node, f.Period), mayWithdraw)
+}
+
+// isUnheardWithdrawal reports whether a node that has closed a connection to withdraw refuses the same client again, before the
+// Sentinels can know of that. The node may withdraw during a cut, and can tell the other nodes only when that cut ends.
+func (h *serviceHistory) isUnheardWithdrawal(t *serviceTrack, first, next serviceFailure) bool {
+	const reportTime = 500 * time.Millisecond
+	isUnheard := func(one driver.Fault) bool { return hasShortCuts(one) && next.To <= first.To+one.FlapTime+reportTime }
+	return next.node == first.node && h.isLateWithdrawal(t, next) && slices.ContainsFunc(h.faults.Of(next.node, next.Period), isUnheard)
 }
 
 // isSlowMastersHandover reports whether a failure is the close of a connection by a slow node that has just been the master.

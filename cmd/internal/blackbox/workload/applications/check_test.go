@@ -298,6 +298,9 @@ func TestNodeWithShortCutsMayCloseAConnectionOnce(t *testing.T) {
 	}{
 		{"once", time.Second, []serviceFailure{closed("a", 26)}, ""},
 		{"twice", time.Second, []serviceFailure{closed("a", 26), closed("a", 30)}, ApplicationsServed},
+		{"refused within one cut", time.Second, []serviceFailure{closed("a", 26), closed("a", 27)}, ""},
+		{"refused for longer", time.Second, []serviceFailure{closed("a", 26), closed("a", 27), closed("a", 28)}, ApplicationsServed},
+		{"refused by another node", time.Second, []serviceFailure{closed("a", 26), closed("b", 27)}, ApplicationsServed},
 		{"too late", time.Second, []serviceFailure{closed("a", 41)}, ApplicationsServed},
 		{"another node", time.Second, []serviceFailure{closed("b", 26)}, ApplicationsServed},
 		{"an error reply", time.Second, []serviceFailure{{Period: between(26, 26.1), node: "a", isReply: true}}, ApplicationsServed},
