@@ -4972,3 +4972,7 @@ Memory and eviction:
   bug: a reply that needs several pieces does not wait for the feed, so PUBLISH reports no receivers
   package: raft/peer
   checks: [TestLongReplyWaitsForTheFeedAndHasItsResult]
+- id: WH10
+  bug: healing exceeds its limit while the only peer with room has missed a report
+  package: kv/internal/placement/planner
+  checks: [TestSilentPeerDoesNotLiftTheLimitOfHealing]

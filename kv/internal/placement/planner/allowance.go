@@ -90,12 +90,13 @@ func (d *decision) othersFillFirst(id ring.NodeID) bool {
 	return hasPeer && least > ledger.Healing.Fill() && min(d.Ledger.Limits[id].Fill(d.atGoal[id]), ledger.Whole) <= least+ledger.Negligible.Fill()
 }
 
-// findEmptiestPeers returns for each node the lowest fill among the working owners of the partitions that the goal gives it.
+// findEmptiestPeers returns for each node the lowest fill among the working owners of the partitions that the goal gives it. An
+// owner that has not reported its limits counts as empty until it is marked as down, because a move cannot be taken back.
 func (d *decision) findEmptiestPeers() map[ring.NodeID]ledger.Fill {
 	emptiest := map[ring.NodeID]ledger.Fill{}
 	for p := range d.Map.Span() {
 		for _, owner := range d.Map.Owners[p] {
-			if d.fails(p, owner) || !d.serves(owner) {
+			if d.fails(p, owner) {
 				continue
 			}
 			fill := d.Ledger.Limits[owner].Fill(d.held[owner])

@@ -42,6 +42,8 @@ type model struct {
 	limits          map[ring.NodeID]uint64 // capacity, unless the node is listed
 	// diskRatio, unless zero, makes the limits disk space. It is the length of a snapshot for each byte of memory.
 	diskRatio float64
+	// silent, unless zero, is a node that is not marked as down, but whose status is missing.
+	silent ring.NodeID
 
 	copies int
 	log    []string
@@ -223,6 +225,7 @@ func (w *model) state() State {
 			answers[id] = s
 		}
 	}
+	delete(answers, w.silent)
 	for id, s := range answers {
 		answers[id] = w.withLimits(s)
 	}

@@ -65,6 +65,26 @@ func TestOnlyPartitionHealsOnAnyNodeWithRoom(t *testing.T) {
 	}
 }
 
+// Healing may exceed its limit if all peers of the destination are as full. A peer that has missed a report may still have room.
+func TestSilentPeerDoesNotLiftTheLimitOfHealing(t *testing.T) {
+	w := newModel(t, 1, "------", 1, 5)
+	owners := w.m.Owners[0]
+	w.lasting[0], w.limits[owners[3]] = capacity*9/10, 2*capacity
+	w.kill(owners[4])
+	for _, silent := range []ring.NodeID{0, owners[3]} {
+		w.silent = silent
+		w.rest(time.Minute)
+		if w.missingCopies() == 0 {
+			w.failf("healing has filled a node to 90%% while node %d was silent", silent)
+		}
+	}
+	w.silent, w.limits[owners[3]] = 0, capacity
+	w.rest(time.Minute)
+	if w.missingCopies() > 0 {
+		w.failf("a copy is missing, although all nodes are equally full")
+	}
+}
+
 // Three copies in three zones survive the loss of any zone. With a fourth copy in one of those zones, they would not.
 func TestStandInNeverMakesAZoneIndispensable(t *testing.T) {
 	w := newModel(t, 1, "aabbccdd", 16, 4)

@@ -74,8 +74,6 @@ func (d *decision) receivers() []ring.NodeID {
 	return d.ready
 }
 
-func (d *decision) serves(id ring.NodeID) bool { return survey.Serves(d.Status(id)) }
-
 // Plan returns the next steps toward the goal.
 //
 // Nodes that are nearly full cannot exchange replicas, although each has room in the end. If only such moves remain, they are treated
