@@ -1,6 +1,7 @@
 package network
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -148,6 +149,11 @@ func NewBandwidth(perSecond, queue int) *Bandwidth {
 	r := &Bandwidth{perSecond: perSecond, freeAt: make(map[link]*time.Duration)}
 	r.queueTime = r.time(queue)
 	return r
+}
+
+// String describes the limit. It omits the queues, whose addresses would differ between runs.
+func (r *Bandwidth) String() string {
+	return fmt.Sprintf("%d bytes per second, queued for up to %v", r.perSecond, r.queueTime)
 }
 
 // Judge implements [Rule].
