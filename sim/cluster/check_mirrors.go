@@ -189,7 +189,7 @@ func (r *run) checkReadsFromMemory() {
 		return
 	}
 	reader := &mirrorReader{mirrorClient: c, session: r.sessions.begin(c.router.Node, router.SessionConfig{}, nil)}
-	atOnce, writing := 0, 0
+	atOnce, writing, refusedBefore := 0, 0, r.world.Stats().Refused
 	for i := range reads {
 		ops := r.calmWrite(c.chance.IntN(reads))
 		if i%readsPerWrite == 0 {
@@ -205,7 +205,8 @@ func (r *run) checkReadsFromMemory() {
 	}
 	r.waitFor(func() bool { return writing == 0 }, healLimit)
 	isDistant := r.partitions() > 1 && r.roundTrip() > 100*time.Millisecond
-	if 2*atOnce < reads && !r.over() && !r.excuses(exempt.DistantMirror, isDistant) {
+	hasOverflowed := r.world.Stats().Refused > refusedBefore
+	if 2*atOnce < reads && !r.over() && !r.excuses(exempt.DistantMirror, isDistant) && !r.excuses(exempt.LostPages, hasOverflowed) {
 		r.failf(check.MirrorsAnswer, "%s answered only %d of %d reads at once, in a healed cluster", m.name, atOnce, reads)
 	}
 	m.close()

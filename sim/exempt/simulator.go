@@ -100,6 +100,11 @@ var (
 		Reason: "A mirror of several partitions may leave most reads to the cluster if a leader can need more than 100 ms to answer it.",
 		Manual: "use/mirrors.md#reads",
 	})
+	LostPages = simulator(Row{
+		Name: "lost-pages", Checks: "mirrors-answer",
+		Reason: "A plan's small mailboxes keep dropping messages after healing. A mirror that loses a page asks again after about a " +
+			"second, and meanwhile leaves reads to the cluster. This is excused only if a mailbox overflowed during the counted reads.",
+	})
 	RefusedUpload = simulator(Row{
 		Name: "refused-upload", Checks: "memory-is-limited users-are-confined",
 		Reason: "A full node may refuse an upload or a script before it has checked the command, even if the command would have been " +
