@@ -3342,7 +3342,7 @@ Memory and eviction:
 - id: KS23
   bug: a value that is copied across partitions loses its TTL
   scenarios: [transfers]
-  checks: [twins-hold-alike, twins-reply-alike]
+  checks: [twins-hold-alike, twins-reply-alike, expiry-is-punctual]
   frontend: true
 
 # Changes of the partition count
