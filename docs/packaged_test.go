@@ -33,7 +33,7 @@ func TestPackagedManual(t *testing.T) {
 	checkLinks(t, packaged)
 
 	// Earlier releases print or install these paths too.
-	for _, path := range strings.Fields("README.md CONTRIBUTING.md LICENSE docs/examples docs/images docs/internals/wire.proto") {
+	for _, path := range strings.Fields("README.md CHANGELOG.md CONTRIBUTING.md LICENSE docs/examples docs/images docs/internals/wire.proto") {
 		if _, err := os.Stat(filepath.Join(dir, path)); err != nil {
 			t.Errorf("the release lacks %s", path)
 		}

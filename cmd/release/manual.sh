@@ -59,7 +59,7 @@ point() {
 }
 
 # Every page is copied even if no page links to it, and so are the other files that earlier releases print or install.
-for path in ./{LICENSE,README.md,CONTRIBUTING.md} ./docs/{,*/}*.md \
+for path in ./{LICENSE,README.md,CHANGELOG.md,CONTRIBUTING.md} ./docs/{,*/}*.md \
 	./docs/{examples,images,internals,testdata/imports.txt,tracing/tracing.go}; do
 	copy "$path"
 done

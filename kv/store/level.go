@@ -52,6 +52,8 @@ const (
 	FidelityLevel = level.Fidelity
 	// LimitsLevel raises the limits that stop programs written for Redis.
 	LimitsLevel = level.Limits
+	// SafetyLevel stages uploads invisibly, and shows cluster clients one master unless the cluster is in strict mode.
+	SafetyLevel = level.Safety
 	// Level is the highest level that this release supports.
 	Level = level.Highest
 )

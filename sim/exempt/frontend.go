@@ -308,7 +308,7 @@ var (
 	StaticReplicaLists = frontEnd(Row{
 		Name: "static-replica-lists", Checks: "slots-converge",
 		Reason: "Nodes without a directory group need not list the same replicas, because they do not learn of new ones.",
-		Manual: "reference/releases.md#from-release-01",
+		Manual: "../CHANGELOG.md#from-release-01",
 	})
 	StoppedNode = frontEnd(Row{
 		Name: "stopped-node", Checks: "every-port-serves slots-converge users-spread backups-succeed",
@@ -351,12 +351,12 @@ var (
 		Name: "slow-disk-in-static-cluster", Checks: "applications-served",
 		Reason: "A static cluster has no controller, so a node with a slow disk keeps leading. Each pause may then last 10 s, and " +
 			"requests may time out.",
-		Manual: "reference/releases.md#from-release-01",
+		Manual: "../CHANGELOG.md#from-release-01",
 	})
 	StaticMaster = frontEnd(Row{
 		Name: "static-master", Checks: "master-kept",
 		Reason: "No directory group records the master of a static cluster, so a Sentinel may choose again after its own fault.",
-		Manual: "reference/releases.md#from-release-01",
+		Manual: "../CHANGELOG.md#from-release-01",
 	})
 	WideFault = frontEnd(Row{
 		Name: "wide-fault", Checks: availability + " jobs-repeat-only-near-faults",

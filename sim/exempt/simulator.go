@@ -322,7 +322,7 @@ var (
 		Name: "full-disk-without-controller", Checks: "minority-contained",
 		Reason: "In a static cluster, the partitions of a faulty node may refuse data for that node's disk, because only a controller " +
 			"leaves a disk behind. No built-in scenario keeps such a disk full for long enough, but a scenario file can.",
-		Manual: "reference/releases.md#from-release-01",
+		Manual: "../CHANGELOG.md#from-release-01",
 	})
 	MemoryAtLimit = simulator(Row{
 		Name: "memory-at-limit", Checks: "availability minority-contained",
@@ -467,7 +467,7 @@ var (
 		Name: "old-repair", Checks: "ready-means-one-may-stop",
 		Reason: "Below feature level 4, a group need not tolerate a failure during its repair, because those releases drop the dead " +
 			"owner first.",
-		Manual: "reference/releases.md#from-release-02",
+		Manual: "../CHANGELOG.md#from-release-02",
 	})
 )
 

@@ -61,13 +61,15 @@ const (
 	// steps and memory, and libraries that do not fit are refused. Shard messages keep their order when partition 0 changes its
 	// leader, and TIME keeps rising in scripts whose keys move.
 	Limits = 19
+	// Safety stages uploads invisibly, and shows cluster clients one master unless the cluster is in strict mode.
+	Safety = 20
 )
 
 const (
 	// Highest is the highest level that this source supports.
-	Highest = Limits
+	Highest = Safety
 	// LastReleased is the level of the last release. What the levels up to it compute must not change.
-	LastReleased = Fidelity
+	LastReleased = Limits
 )
 
 // Remedy ends the error for a feature above the cluster's level. A node cannot see what keeps the level from rising.

@@ -31,7 +31,8 @@ var levels = []struct {
 	{Redelivery, 16, "", ""},
 	{Pacing, 17, "0.6", "33dee11"},
 	{Fidelity, 18, "0.7", "75285d0"},
-	{Limits, 19, "", ""},
+	{Limits, 19, "0.8.0", "b9b0ac3"},
+	{Safety, 20, "", ""},
 }
 
 func TestNumbersNeverChange(t *testing.T) {
