@@ -45,8 +45,8 @@ const (
 	// The labels differ so that neither side's proof can be reflected as the other side's.
 	diallerLabel  = "understudy dialler"
 	acceptorLabel = "understudy acceptor"
-	// knowsDerivedKeys, in the Incarnation field of a challenge, tells the dialer that the acceptor supports both the
-	// current and the old proof. Older acceptors send zero, and older dialers ignore the field.
+	// knowsDerivedKeys is in the Incarnation field of every challenge. Without it, dialers of release 0.8.0 would send a
+	// proof that needs only the secret's hash. Acceptors that send zero know only that proof.
 	knowsDerivedKeys = 1
 )
 
@@ -80,14 +80,10 @@ func (c *challenge) provenKey(keys keyPair) (key secretKey, ok bool) {
 // [Challenge]. It returns the acceptor's real hello and its proof, or an empty hello with the verdict [WrongSecret] or
 // [OldProof].
 func answerChallenge(conn io.ReadWriter, s *Secret, mine, asked hello) (hello, *proof, error) {
-	all := s.current()
-	keys := all.derived
 	if asked.Incarnation < knowsDerivedKeys {
-		if s.strict {
-			return mine.anonymousAnswer(OldProof), nil, nil
-		}
-		keys = all.hashes
+		return mine.anonymousAnswer(OldProof), nil, nil
 	}
+	keys := s.current().derived
 	c := challenge{hello: mine}
 	if _, err := io.ReadFull(conn, c.acceptorNonce[:]); err != nil {
 		return hello{}, nil, err
@@ -128,16 +124,15 @@ type proof struct {
 }
 
 // holds reports whether the other side has proved one of these keys.
-func (p *proof) holds(keys *secretKeys) bool {
-	if keys.contains(p.key) {
+func (p *proof) holds(keys keyPair) bool {
+	if slices.Contains(keys[:], p.key) {
 		return true
 	}
 	if p.challenge == nil {
 		return false
 	}
-	_, derived := p.challenge.provenKey(keys.derived)
-	_, hashed := p.challenge.provenKey(keys.hashes)
-	return derived || hashed
+	_, proven := p.challenge.provenKey(keys)
+	return proven
 }
 
 // appendAnswer appends the acceptor's hello, followed by its own proof unless p is nil.
@@ -153,8 +148,8 @@ func (p *proof) appendAnswer(b []byte, answer hello) []byte {
 // authenticate runs the acceptor's side of the challenge, before the hello has any effect. If it refuses the dialer, it
 // also sends the refusal. The proof is nil if the connection may continue without a secret.
 func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
-	refuse := func(v Verdict, proved *proof) (*proof, error) {
-		_, _ = conn.Write(proved.appendAnswer(nil, theirs.anonymousAnswer(v))) // the connection ends either way
+	refuse := func(v Verdict) (*proof, error) {
+		_, _ = conn.Write(theirs.anonymousAnswer(v).append(nil)) // the connection ends either way
 		closeGracefully(conn)
 		return nil, refusal(v, theirs, theirs.anonymousAnswer(v))
 	}
@@ -162,7 +157,7 @@ func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
 	case t.config.Secret == nil:
 		return nil, nil
 	case !offered && !t.config.SecretOptional:
-		return refuse(SecretRequired, nil)
+		return refuse(SecretRequired)
 	case !offered:
 		host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 		t.warnings.warn("no secret "+host, "accepted a connection without the secret, because the secret is optional",
@@ -181,26 +176,11 @@ func (t *Transport) authenticate(conn net.Conn, theirs hello) (*proof, error) {
 			return nil, explain(err)
 		}
 	}
-	keys := t.config.Secret.current()
-	if key, ok := c.provenKey(keys.derived); ok {
-		return &proof{key, c}, nil
+	key, ok := c.provenKey(t.config.Secret.current().derived)
+	if !ok {
+		return refuse(WrongSecret)
 	}
-	key, ok := c.provenKey(keys.hashes)
-	switch {
-	case !ok:
-		return refuse(WrongSecret, nil)
-	case t.config.Secret.strict:
-		return refuse(OldProof, &proof{key, c}) // without a proof, the dialer would report that the secrets differ
-	}
-	t.warnOldProof(conn)
 	return &proof{key, c}, nil
-}
-
-// warnOldProof tells operators which processes a strict secret would refuse.
-func (t *Transport) warnOldProof(conn net.Conn) {
-	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	t.warnings.warn("old proof "+host, "accepted the old proof of the secret; upgrade the connecting process before you use --secret-strict",
-		"address", conn.RemoteAddr().String())
 }
 
 // revokeOldSecrets runs until the transport is closed. It closes the dialed and accepted connections whose proof no
@@ -213,7 +193,7 @@ func (t *Transport) revokeOldSecrets() {
 		case <-ticker:
 		}
 		links := t.links() // listed first, so that none was proved with newer keys than these
-		keys := t.config.Secret.current()
+		keys := t.config.Secret.current().derived
 		for _, l := range links {
 			if l.proof != nil && !l.proof.holds(keys) {
 				l.close()

@@ -200,7 +200,7 @@ const (
 	SecretRequired // the dialer has no secret
 	WrongSecret
 	NoSecret // the acceptor has no secret; detected by the dialer, and never sent
-	OldProof // one side knows only the old proof of the secret, and the other side's secret is strict
+	OldProof // the acceptor knows only a proof for which the secret's hash is enough
 	AsUser   // from the dialer: it logs in as a user; from the acceptor: it asks for the name and the password
 	WrongPassword
 	NoLogins    // the acceptor requires no secret, or is of an earlier release
@@ -245,8 +245,7 @@ func (r *Refusal) Error() string {
 		return "the connecting process has a secret, but the node has none: start the node with --secret-file, " +
 			"or use --secret-optional (Config.SecretOptional in Go) until all nodes have the secret"
 	case OldProof:
-		return "one side knows only the old proof of the secret, and the other side refuses that proof: upgrade the older process, " +
-			"or do without --secret-strict (Secret.Strict in Go) until all are upgraded"
+		return "the node runs release 0.3, whose proof of the secret is unsafe: upgrade all nodes to release 0.8.0 first"
 	case WrongPassword:
 		return ErrLogin.Error()
 	case NoLogins:

@@ -16,31 +16,27 @@ import (
 // longSecret is longer than a SHA-256 block, so HMAC treats the secret and its hash as the same key.
 var longSecret = strings.Repeat(oldSecret, 4)
 
-// An older release authenticates with the old proof, which can be computed from the hash of the secret.
-func TestOldDialler(t *testing.T) {
-	hash := sha256.Sum256([]byte(longSecret))
-	s := secretOf(t, longSecret)
-	for want, secret := range map[Verdict]*Secret{Accepted: s, OldProof: s.Strict()} {
-		a := start(t, Config{Node: 1, Secret: secret})
-		conn, c := challenged(t, a.addr(), nodeTwo)
-		mac := c.mac(hash, diallerLabel, nil)
-		conn.Write(slices.Concat(c.diallerNonce[:], mac[:], mac[:], frames("m")))
-		answer, err := spoken.readHello(conn)
-		if err != nil || answer.verdict != want {
-			t.Fatalf("answer %+v, %v; want verdict %d", answer, err, want)
-		}
-		if _, err := io.ReadFull(conn, mac[:]); err != nil || mac != c.mac(hash, acceptorLabel, answer.append(nil)) {
-			t.Errorf("verdict %d came without the old proof: %v", want, err)
-		}
-		if want == Accepted {
-			a.receive()
-			a.logs("accepted the old proof")
-			continue
-		}
-		ends(t, conn)
-		if len(a.letters) > 0 || answer.Identity != (Identity{}) {
-			t.Errorf("the secret's hash got %d messages through, and the answer %+v", len(a.letters), answer)
-		}
+// ACL LIST shows the hash of the secret if a user has the secret as a password.
+func TestHashIsNoProof(t *testing.T) {
+	a := start(t, Config{Node: 1, Secret: secretOf(t, longSecret)})
+	conn, c := challenged(t, a.addr(), nodeTwo)
+	mac := c.mac(sha256.Sum256([]byte(longSecret)), diallerLabel, nil)
+	conn.Write(slices.Concat(c.diallerNonce[:], mac[:], mac[:], frames("m")))
+	answer, err := spoken.readHello(conn)
+	if err != nil || answer != nodeTwo.anonymousAnswer(WrongSecret) {
+		t.Fatalf("answer %+v, %v", answer, err)
+	}
+	ends(t, conn)
+	if len(a.letters) > 0 {
+		t.Errorf("the secret's hash got %d messages through", len(a.letters))
+	}
+}
+
+func TestStrictSecretCannotBeOptional(t *testing.T) {
+	c := start(t, Config{Node: 1, Secret: secretOf(t, oldSecret).Strict()}).config
+	c.SecretOptional = true
+	if err := c.validate(); err == nil {
+		t.Error("a strict secret was made optional")
 	}
 }
 
@@ -60,24 +56,11 @@ func hashAcceptor(t *testing.T, incarnation uint64) string {
 	})
 }
 
-func TestOldAcceptor(t *testing.T) {
-	s := secretOf(t, longSecret)
-	for name, test := range map[string]struct {
-		secret      *Secret
-		incarnation uint64
-		want        Verdict
-	}{
-		"old proof":             {s, 0, Accepted},
-		"old proof, strict":     {s.Strict(), 0, OldProof},
-		"new proof from a hash": {s, knowsDerivedKeys, WrongSecret},
-	} {
-		_, err := Credentials{Secret: test.secret}.probe(t.Context(), Identity{}, hashAcceptor(t, test.incarnation))
-		got := Accepted
-		if r, refused := errors.AsType[*Refusal](err); refused {
-			got = r.Verdict
-		}
-		if got != test.want || (err != nil) != errors.Is(err, ErrSecret) {
-			t.Errorf("%s: %v, want verdict %d", name, err, test.want)
+func TestAcceptorWithOnlyTheHashIsRefused(t *testing.T) {
+	for incarnation, want := range map[uint64]Verdict{0: OldProof, knowsDerivedKeys: WrongSecret} {
+		_, err := Credentials{Secret: secretOf(t, longSecret)}.probe(t.Context(), Identity{}, hashAcceptor(t, incarnation))
+		if r, refused := errors.AsType[*Refusal](err); !refused || r.Verdict != want || !errors.Is(err, ErrSecret) {
+			t.Errorf("incarnation %d: %v, want verdict %d", incarnation, err, want)
 		}
 	}
 }

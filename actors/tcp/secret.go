@@ -43,11 +43,11 @@ type secretKey = [sha256.Size]byte
 // A keyPair has one key for each value of a [Secret]. A single value fills both places.
 type keyPair [maxSecrets]secretKey
 
-// secretKeys holds the keys for the current proof and for the old proof that earlier releases use.
+// secretKeys holds what is kept of a secret's values.
 type secretKeys struct {
-	// derived are the keys of the current proof. They cannot be computed from hashes.
+	// derived are the keys of the proofs. They cannot be computed from hashes.
 	derived keyPair
-	// hashes are plain SHA-256 hashes, the keys of the old proof. ACLs store passwords in the same form.
+	// hashes are plain SHA-256 hashes, against which passwords are checked. ACLs store passwords in the same form.
 	hashes keyPair
 }
 
@@ -57,10 +57,6 @@ func deriveKey(value []byte) secretKey {
 	h := hmac.New(sha256.New, []byte("understudy peer key"))
 	h.Write(value)
 	return secretKey(h.Sum(nil))
-}
-
-func (k *secretKeys) contains(key secretKey) bool {
-	return slices.Contains(k.derived[:], key) || slices.Contains(k.hashes[:], key)
 }
 
 // NewSecret returns a secret that never changes. The text has the format of a file for [LoadSecret].
@@ -90,8 +86,7 @@ func LoadSecret(path string, log *slog.Logger) (*Secret, error) {
 	return s, nil
 }
 
-// Strict returns a copy of s that neither gives nor accepts the old proof, for which the secret's SHA-256 hash is
-// enough. A process with a strict secret cannot talk to releases that know only that proof.
+// Strict returns a copy of s that cannot be made optional: [Config.SecretOptional] is then an error.
 func (s *Secret) Strict() *Secret {
 	strict := &Secret{path: s.path, log: s.log, strict: true}
 	strict.keys.Store(s.keys.Load())
@@ -99,7 +94,7 @@ func (s *Secret) Strict() *Secret {
 }
 
 // PasswordHashes returns the hashes that a Redis ACL would show for the secret's values, as they were last read. It does
-// not block. The hashes pass the old proof, so they must not be shown or saved.
+// not block. The hashes let anyone test guesses of the secret, so they must not be shown or saved.
 func (s *Secret) PasswordHashes() []string {
 	var hashes []string
 	for _, hash := range s.keys.Load().hashes {

@@ -276,13 +276,13 @@ func TestSecretFormats(t *testing.T) {
 func FuzzChallenge(f *testing.F) {
 	f.Add(slices.Concat(make([]byte, nonceBytes), specAnswer, make([]byte, 32)))
 	f.Add(slices.Concat(make([]byte, nonceBytes), nodeTwo.anonymousAnswer(WrongSecret).append(nil)))
-	s := secretOf(f, oldSecret)
+	s, asked := secretOf(f, oldSecret), hello{Identity: Identity{Incarnation: knowsDerivedKeys}}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		conn := struct {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(b), io.Discard}
-		if h, _, err := answerChallenge(conn, s, nodeTwo, hello{}); err == nil && h.verdict != WrongSecret {
+		if h, _, err := answerChallenge(conn, s, nodeTwo, asked); err == nil && h.verdict != WrongSecret {
 			t.Errorf("accepted %+v", h)
 		}
 	})

@@ -151,6 +151,8 @@ func (c Config) validate() error {
 		return errors.New("cluster ID 0 is reserved for clients: give this node the ID of its cluster")
 	case c.Codec == nil || c.Deliver == nil:
 		return errors.New("a codec and a delivery function are required")
+	case c.SecretOptional && c.Secret != nil && c.Secret.strict:
+		return errors.New("a strict secret cannot be optional: remove Secret.Strict or SecretOptional")
 	}
 	// any order: any wrong peer will do
 	for id := range c.Peers {

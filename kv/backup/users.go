@@ -91,8 +91,8 @@ func usersFile(users directory.Users, needsPassword bool, hidden []string) (User
 		passwords := len(user.Hashes)
 		user.Hashes = slices.DeleteFunc(user.Hashes, func(hash string) bool { return slices.Contains(hidden, hash) })
 		if len(user.Hashes) < passwords {
-			file.Warnings = append(file.Warnings, fmt.Sprintf("a password of user %q is not saved, because it is the cluster's secret "+
-				"and its hash would open the peer port; rotate the secret, or set that password again after a restore", stored.Name))
+			file.Warnings = append(file.Warnings, fmt.Sprintf("a password of user %q is not saved, because it is the cluster's secret; "+
+				"rotate the secret, or set that password again after a restore", stored.Name))
 		}
 		file.Text = fmt.Appendf(file.Text, "user %s %s\n", stored.Name, user.Describe())
 	}

@@ -52,8 +52,7 @@ func (f *SecretFlags) Add(flags *pflag.FlagSet) {
 		"the peer port and the ports for Redis clients")
 	flags.BoolVar(&f.Optional, "secret-optional", false, "also accept nodes and clients without the secret; use this while adding a secret "+
 		"to a running cluster")
-	flags.BoolVar(&f.Strict, "secret-strict", false, "refuse the old proof of the secret, for which the secret's SHA-256 hash is enough; "+
-		"use this in a new cluster, or once all nodes and Go clients are upgraded")
+	flags.BoolVar(&f.Strict, "secret-strict", false, "fail if the secret is missing or optional")
 }
 
 // clientCredentials loads the credentials of a process that opens connections but accepts none.

@@ -101,22 +101,3 @@ func TestUnitAllowsDirectSystemCalls(t *testing.T) {
 		t.Error("found no system call in the source")
 	}
 }
-
-func TestDeploymentsWithSecretAreStrict(t *testing.T) {
-	files := map[string]string{"install.md": firstMatch(t, "docs/operate/install.md", `export .*UNDERSTUDY_SECRET_FILE.*`)}
-	entries, err := os.ReadDir(deployDir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, e := range entries {
-		if !e.IsDir() { // another test compares the templates of the chart with the manifests
-			files[e.Name()] = deployFile(t, e.Name())
-		}
-	}
-	strict := regexp.MustCompile(`UNDERSTUDY_SECRET_STRICT(=true|, value: "true")`)
-	for name, text := range files {
-		if strings.Contains(text, "UNDERSTUDY_SECRET_FILE") && !strict.MatchString(text) {
-			t.Errorf("%s sets a secret, but not strict mode", name)
-		}
-	}
-}

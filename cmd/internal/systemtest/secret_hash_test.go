@@ -50,7 +50,7 @@ func TestSecretThatIsAlsoAPassword(t *testing.T) {
 	t.Parallel()
 	secret := clitest.SecretFile(t, oldSecret)
 	m := newMachine(t)
-	m.security = []string{"--secret-file", secret, "--secret-strict"}
+	m.security = []string{"--secret-file", secret}
 	m.createCluster()
 	warns := func() bool {
 		code, out, errs := understudy(t, slices.Concat([]string{"status", "--addr", m.address}, m.security)...)
@@ -65,7 +65,7 @@ func TestSecretThatIsAlsoAPassword(t *testing.T) {
 	}
 	m.answers("+OK +OK", "AUTH "+oldSecret, "ACL SETUSER app >"+oldSecret)
 	m.await("the warning", warns)
-	if verdict := probeWithOldProof(t, m.address, oldSecret); verdict != tcp.OldProof {
+	if verdict := probeWithOldProof(t, m.address, oldSecret); verdict != tcp.WrongSecret {
 		t.Errorf("the secret's hash got verdict %d", verdict)
 	}
 	clitest.WriteLines(t, secret, newSecret)

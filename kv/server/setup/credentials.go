@@ -47,13 +47,13 @@ func LoadSecret(file string, optional bool, log *slog.Logger) (c tcp.Credentials
 	return c, nil
 }
 
-// Strict returns credentials that refuse the old proof of the secret.
+// Strict returns credentials with a strict secret. It fails if the secret is missing or optional.
 func Strict(c tcp.Credentials) (tcp.Credentials, error) {
 	switch {
 	case c.Secret == nil:
 		return c, errors.New("--secret-strict needs --secret-file")
 	case c.SecretOptional:
-		return c, errors.New("--secret-strict has no effect with --secret-optional, which needs no proof at all: use only one of them")
+		return c, errors.New("--secret-strict requires the secret, but --secret-optional does not: use only one of them")
 	}
 	c.Secret = c.Secret.Strict()
 	return c, nil

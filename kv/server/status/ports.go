@@ -58,8 +58,8 @@ func (s Cluster) BypassWarnings() (warnings []string) {
 			"give all nodes --secret-file or certificates")
 	}
 	if secretUser != "" {
-		warnings = append(warnings, fmt.Sprintf("the password of user %q is the cluster's secret, so it opens the peer port, as does its hash "+
-			"from ACL LIST unless all nodes have --secret-strict; rotate the secret", secretUser))
+		warnings = append(warnings, fmt.Sprintf("the password of user %q is the cluster's secret, so it opens the peer port; "+
+			"rotate the secret", secretUser))
 	}
 	return warnings
 }
