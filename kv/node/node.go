@@ -185,6 +185,8 @@ func (n *Node) Receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		n.adoptState(ctx, m)
 	case usersTick:
 		n.tickUsers(ctx)
+	case wire.NodeStatus:
+		n.receiveMemberUsers(from.Node, m)
 	case mapStored:
 		n.directory.storedLevel, n.users.stored = m.Level, m.UsersVersion
 		n.groupsStored(ctx, m.Groups)

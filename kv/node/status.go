@@ -171,6 +171,7 @@ func (n *Node) status() wire.NodeStatus {
 		s.Process = n.config.Process()
 	}
 	s.UsersUnconfirmed = n.users.reported.admission == directory.Refused
+	s.VouchesForUsers = n.vouchesForUsers()
 	if n.poll.heard != nil {
 		s.Hearings, s.Forgetful = n.withDiskStates(n.poll.heard.list), n.poll.heard.forgetful
 	}

@@ -14,20 +14,28 @@ import (
 // Every node has a copy of the cluster's users. The copy travels and is saved together with the cluster map, but only
 // nodes receive it.
 //
-// Users may have changed while a node was down. So a starting node reads their current version from the directory
-// group, and serves Redis clients only once its copy is that new. The exception is a node that has never seen a user.
-// It gives up after two election timeouts, so that a cluster without users does not depend on the directory group.
+// Users may have changed while a node was down, even if it has never seen any. So a starting node reads their current
+// version from the directory group, and serves clients only once its copy is that new.
+//
+// A restart must not depend on the directory group alone. If the group has not answered after two election timeouts, the
+// node therefore accepts the version of any member that is serving, and then enforces nothing older than that member
+// does. It also accepts that there are no users if most of the group's owners report that the group has never started.
 
 // usersState is what a node knows about its copy of the users.
 type usersState struct {
-	readID    uint64 // the ID of the read request to the directory group
-	confirmed bool   // the directory group has answered, or the node has given up
-	needed    uint64 // the version in that answer
-	late      bool   // two election timeouts have passed
-	ticking   bool
-	stored    uint64 // the version in the newest map on disk
-	reported  reportedUsers
-	warned    bool // the warning about the open peer port has been logged
+	readID    uint64 // the ID of the requests to the directory group and to the members
+	confirmed bool
+	needed    uint64 // the newest version in any answer
+
+	asked     int           // the number of requests to members
+	vouched   bool          // a member that is serving has answered
+	unstarted []ring.NodeID // the owners of the directory group that have no trace of it
+
+	late     bool // two election timeouts have passed
+	ticking  bool
+	stored   uint64 // the version in the newest map on disk
+	reported reportedUsers
+	warned   bool // the warning about the open peer port has been logged
 }
 
 type reportedUsers struct {
@@ -35,7 +43,7 @@ type reportedUsers struct {
 	admission directory.Admission
 }
 
-// usersTick repeats the read of the directory group, and the request for missing users.
+// usersTick repeats the requests for a confirmation and for missing users.
 type usersTick struct{}
 
 // startUsers is called when the node starts. A node without Redis clients needs no confirmation.
@@ -50,12 +58,17 @@ func (n *Node) startUsers(ctx actors.Context) {
 
 func (n *Node) tickUsers(ctx actors.Context) {
 	u, m := &n.users, n.config.Map
-	if !u.late && ctx.Now()-n.startedAt >= 2*n.config.Raft.ElectionTimeout {
-		u.late = true
-		u.confirmed = u.confirmed || (m.UsersVersion == 0 && n.config.Users.Version == 0 && !n.config.UsersDamaged)
-		if !u.confirmed {
-			ctx.Log().Warn("refusing Redis clients until the directory group confirms that this node's users are current")
+	waited := ctx.Now() - n.startedAt
+	if waited >= 2*n.config.Raft.ElectionTimeout {
+		u.confirmed = u.confirmed || n.membersConfirmUsers()
+		if !u.confirmed && !u.late {
+			ctx.Log().Warn("refusing Redis clients until the directory group or another member confirms that this node's users are current")
 		}
+		u.late = true
+	}
+	if !u.confirmed && waited >= n.config.Raft.ElectionTimeout {
+		ctx.Send(actors.Ref{Node: n.members[u.asked%len(n.members)], Name: wire.Name}, wire.StatusRequest{ID: u.readID})
+		u.asked++
 	}
 	if !u.confirmed {
 		for _, id := range m.Holders(ring.Directory) {
@@ -74,6 +87,35 @@ func (n *Node) tickUsers(ctx actors.Context) {
 	n.reportUsers(ctx)
 }
 
+// receiveMemberUsers handles a member's answer to [Node.tickUsers].
+func (n *Node) receiveMemberUsers(from actors.NodeID, s wire.NodeStatus) {
+	u, member := &n.users, ring.NodeID(from)
+	if u.confirmed || from.IsClient() || (s.Request != u.readID && s.Request != 0) { // releases without a directory group echo no ID
+		return
+	}
+	if s.Request == u.readID && s.VouchesForUsers {
+		u.vouched, u.needed = true, max(u.needed, s.UsersVersion)
+	}
+	u.unstarted = ring.Without(u.unstarted, []ring.NodeID{member})
+	unstarted := s.Recovered && !s.Damaged && s.Epoch <= 1 && s.Directory.Raft.Durable == 0
+	if unstarted && n.config.Map.Owns(member, ring.Directory) {
+		u.unstarted = append(u.unstarted, member)
+	}
+}
+
+// membersConfirmUsers reports whether the members' answers can replace the directory group's. They cannot if this node may
+// have lost newer users than theirs.
+func (n *Node) membersConfirmUsers() bool {
+	m := n.config.Map
+	neverStarted := !m.Bootstrapped() && 2*len(n.users.unstarted) > len(m.DirectoryOwners)
+	return !n.config.UsersDamaged && (n.users.vouched || neverStarted)
+}
+
+// vouchesForUsers reports whether the node serves with the version that [Node.usersVersion] returns.
+func (n *Node) vouchesForUsers() bool {
+	return n.users.reported == reportedUsers{n.usersVersion(), directory.Admitted}
+}
+
 // lacksUsers reports whether the node knows of newer users than it has.
 func (n *Node) lacksUsers() bool {
 	return n.config.Users.Version < max(n.users.needed, n.config.Map.UsersVersion)
@@ -89,7 +131,7 @@ func (n *Node) confirmUsers(ctx actors.Context, from actors.Ref, r message.Respo
 	if u.confirmed || r.Outcome != message.Done || err != nil || reply.Refusal != nil {
 		return true
 	}
-	u.confirmed, u.needed = true, reply.Map.UsersVersion
+	u.confirmed, u.needed = true, max(u.needed, reply.Map.UsersVersion)
 	if n.lacksUsers() {
 		ctx.Send(actors.Ref{Node: from.Node, Name: wire.Name}, wire.MapRequest{})
 	}

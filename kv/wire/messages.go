@@ -195,6 +195,8 @@ type NodeStatus struct {
 	Users, UsersVersion uint64
 	// UsersUnconfirmed reports that the node does not serve Redis clients, because its users may be outdated.
 	UsersUnconfirmed bool
+	// VouchesForUsers reports that the node's users are confirmed, and that it serves with UsersVersion.
+	VouchesForUsers bool
 	// Coordinator is zero if the node has never led partition 0.
 	Coordinator CoordinatorStatus
 	Process     ProcessStatus
@@ -389,6 +391,7 @@ func (s NodeStatus) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 45, s.Users)
 	b = field.AppendNumber(b, 46, s.UsersVersion)
 	b = field.AppendBool(b, 47, s.UsersUnconfirmed)
+	b = field.AppendBool(b, 44, s.VouchesForUsers)
 	b = field.AppendBytes(b, 48, s.Coordinator.AppendTo(nil))
 	b = field.AppendBytes(b, 49, s.Process.AppendTo(nil))
 	b = field.AppendNumber(b, 50, s.OldClients)
@@ -471,6 +474,8 @@ func DecodeNodeStatus(b []byte) (NodeStatus, error) {
 			s.UsersVersion = d.Uint()
 		case 47:
 			s.UsersUnconfirmed = d.Bool()
+		case 44:
+			s.VouchesForUsers = d.Bool()
 		case 48:
 			s.Coordinator = readCoordinator(&d)
 		case 49:

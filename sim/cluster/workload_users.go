@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -32,16 +33,16 @@ type usersProcess struct {
 	node      actors.NodeID
 	started   time.Duration
 	committed uint64 // the committed version of the users when the process started
-	knewUsers bool   // the map with which it started had users
+	oldest    uint64 // the oldest version that was committed then, or with which another process has served since
 
 	version   uint64
 	admission directory.Admission
 	served    bool // it has been allowed to serve at some time
 }
 
-// minBlindWait is how long a node must have asked for the users before it may assume that there are none. That is two
+// minDirectoryWait is how long a node must have asked the directory group before it may rely on another member. That is two
 // election timeouts by its own clock, which may be fast.
-var minBlindWait = electionTimeout
+var minDirectoryWait = electionTimeout
 
 // watchUsers checks that clients are never sent the users.
 func (r *run) watchUsers() {
@@ -71,10 +72,16 @@ func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
 	if w == nil {
 		return
 	}
-	p := &usersProcess{node: n, started: r.world.Now(), knewUsers: c.Map.UsersVersion > 0}
+	p := &usersProcess{node: n, started: r.world.Now()}
 	judged := c.Map.Elastic() && !r.hasOutdatedDisk(n)
 	if judged {
 		p.committed = r.newestMap().UsersVersion
+	}
+	p.oldest = p.committed
+	for _, other := range w.othersThan(n) {
+		if other.admission == directory.Admitted && other.served && r.world.Up(other.node) {
+			p.oldest = min(p.oldest, other.version)
+		}
 	}
 	w.processes[n] = p
 	c.OnUsers = func(users directory.Users, admission directory.Admission) {
@@ -82,6 +89,11 @@ func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
 			r.checkUsers(p, users, admission)
 		}
 		p.version, p.admission, p.served = users.Version, admission, p.served || admission == directory.Admitted
+		if admission == directory.Admitted {
+			for _, other := range w.othersThan(n) {
+				other.oldest = min(other.oldest, users.Version)
+			}
+		}
 		report := func() { w.forward(n, users, admission) }
 		if w.forward != nil {
 			report()
@@ -91,20 +103,30 @@ func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
 	}
 }
 
+// othersThan returns the latest process of each server except n.
+func (w *usersWatch) othersThan(n actors.NodeID) (others []*usersProcess) {
+	for _, id := range slices.Sorted(maps.Keys(w.processes)) {
+		if id != n {
+			others = append(others, w.processes[id])
+		}
+	}
+	return others
+}
+
 // checkUsers checks a report of a process.
 func (r *run) checkUsers(p *usersProcess, users directory.Users, admission directory.Admission) {
 	w, encoded := r.users, string(users.AppendTo(nil))
 	if _, known := w.encoded[users.Version]; !known {
 		w.encoded[users.Version] = encoded
 	}
-	blind := !p.knewUsers && users.Version == 0 && r.world.Now()-p.started >= minBlindWait
+	ofMember := users.Version >= p.oldest && r.world.Now()-p.started >= minDirectoryWait
 	var problem string
 	switch {
 	case encoded != w.encoded[users.Version] || (!w.live && r.logins == nil && uint64(len(users.List)) != users.Version):
 		problem = fmt.Sprintf("has a user list of length %d that is not version %d", len(users.List), users.Version)
 	case users.Version < p.version:
 		problem = fmt.Sprintf("went back from version %d of the users to version %d", p.version, users.Version)
-	case admission == directory.Admitted && !p.served && users.Version < p.committed && !r.excuses(exempt.AssumedNoUsers, blind):
+	case admission == directory.Admitted && !p.served && users.Version < p.committed && !r.excuses(exempt.UsersOfAMember, ofMember):
 		problem = fmt.Sprintf("began to serve with version %d of the users, but version %d was committed before it started", users.Version, p.committed)
 	default:
 		return

@@ -24,8 +24,9 @@ func TestOldUsersAreFound(t *testing.T) {
 		process usersProcess
 		users   directory.Users
 	}{
-		"missed change": {usersProcess{committed: 2, knewUsers: true}, oneUser},
+		"missed change": {usersProcess{committed: 2, oldest: 2, started: -time.Minute}, oneUser},
 		"did not ask":   {usersProcess{committed: 1}, directory.Users{}},
+		"assumed none":  {usersProcess{committed: 1, oldest: 1, started: -time.Minute}, directory.Users{}},
 		"went back":     {usersProcess{version: 2, served: true}, oneUser},
 		"lost a user":   {usersProcess{}, directory.Users{Version: 1}},
 	} {

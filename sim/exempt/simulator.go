@@ -232,10 +232,10 @@ var (
 			"limits on scripts.",
 		Manual: "reference/releases.md#releases-and-feature-levels",
 	})
-	AssumedNoUsers = simulator(Row{
-		Name: "assumed-no-users", Checks: "users-are-current",
-		Reason: "A node that has never seen a user may begin to serve without the users, if the directory group does not answer in " +
-			"time. It must use them once it has learned of them.",
+	UsersOfAMember = simulator(Row{
+		Name: "users-of-a-member", Checks: "users-are-current",
+		Reason: "If the directory group does not answer in time, a starting node may begin with the users that another member is " +
+			"enforcing. That member may be cut off, and so have missed a change.",
 		Manual: "operate/users.md#when-changes-take-effect",
 	})
 	BoundedSearch = simulator(Row{
