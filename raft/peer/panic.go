@@ -79,16 +79,16 @@ func (p *Peer) stopAfterPanic(ctx actors.Context) {
 	p.stop(ctx, reason)
 }
 
+// describePanic leaves out the panic's message. It may contain keys or values, and the HTTP port shows the description.
 func (p *Peer) describePanic(report Panicked) string {
-	const advice = "see docs/operate/recovery.md#after-a-panic"
-	value := report.Value
+	const advice = "see the node's log and docs/operate/recovery.md#after-a-panic"
 	switch {
 	case report.Entry != 0:
-		return fmt.Sprintf("it panicked while applying entry %d (%.200q): %s", report.Entry, value, advice)
+		return fmt.Sprintf("it panicked while applying entry %d: %s", report.Entry, advice)
 	case p.replica == nil:
-		return fmt.Sprintf("it panicked while loading its snapshot of entry %d (%.200q): %s", p.config.State.Snapshot.Index, value, advice)
+		return fmt.Sprintf("it panicked while loading its snapshot of entry %d: %s", p.config.State.Snapshot.Index, advice)
 	}
-	return fmt.Sprintf("it panicked after entry %d (%.200q): restart the node, or %s", p.applied, value, advice)
+	return fmt.Sprintf("it panicked after entry %d: restart the node, or %s", p.applied, advice)
 }
 
 // discardMachine ends all use of a state machine that may be inconsistent, and may therefore panic again at each step.

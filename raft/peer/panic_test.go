@@ -60,7 +60,7 @@ func TestAPanicStopsTheReplica(t *testing.T) {
 	}{
 		{"in an entry", func(s *stage, _ *fragileTape) {
 			s.turn(command(1, "a"), command(2, "poison"), command(3, "b"))
-		}, []string{"1 Done a@2", "2 Unknown ", "3 Unknown "}, `while applying entry 3 ("planted\x1b")`},
+		}, []string{"1 Done a@2", "2 Unknown ", "3 Unknown "}, "while applying entry 3"},
 		{"in a read", func(s *stage, _ *fragileTape) {
 			s.turn(query(1, "poison"), query(2, "a"))
 		}, []string{"1 NotLeader ", "2 NotLeader "}, "after entry 1"},
@@ -85,8 +85,8 @@ func TestAPanicStopsTheReplica(t *testing.T) {
 			if got := responses(s.take()); !slices.Equal(got, c.answers) {
 				t.Errorf("the answers are %q, want %q", got, c.answers)
 			}
-			if got := s.status().Stopped; !strings.Contains(got, c.reason) {
-				t.Errorf("the replica's reason is %q, want %q", got, c.reason)
+			if got := s.status().Stopped; !strings.Contains(got, c.reason) || strings.Contains(got, "planted") {
+				t.Errorf("the replica's reason is %q, want %q without the panic's message", got, c.reason)
 			}
 			s.turn(command(9, "c"), journal.Compact{})
 			expect(t, "afterwards", responses(s.take()), "9 NotLeader ")

@@ -57,7 +57,7 @@ func (d *drill) panicInStore() {
 	d.require(errors.Is(write.Err, router.ErrUnknown), check.PanicsContained, "a write that panicked returned %v", write.Err)
 	for _, corrected := range []bool{false, true} {
 		namesEntry := func(n actors.NodeID) bool {
-			return strings.Contains(d.replicaOn(n).Stopped, fmt.Sprintf("entry %d ", faults.fatalAt))
+			return strings.Contains(d.replicaOn(n).Stopped, fmt.Sprintf("entry %d:", faults.fatalAt))
 		}
 		named := r.eventually(healLimit, func() bool { return slices.ContainsFunc(voters, namesEntry) })
 		d.require(named, check.PanicsContained, "no replica names entry %d, at which it has panicked", faults.fatalAt)

@@ -112,7 +112,7 @@ type pageReplica struct {
 }
 
 func encodePage(o *Observation, self actors.NodeID, survivalNotes []string) []byte {
-	v, s := o.View, o.Summary
+	v, s := o.View, o.Summary.Public()
 	d := pageData{
 		Name: v.Name, Self: ring.NodeID(self), At: o.At.UnixMilli(), LastBackup: v.LastBackup, Level: s.Level.Level,
 		Warnings: slices.Concat(s.Warnings, s.BypassWarnings()), Slow: s.WaitNotes,
