@@ -125,15 +125,15 @@ type Member struct {
 }
 
 // Security names the files that protect a node. With the zero value, anyone who reaches the node can read and change
-// all data. The files are read again when they change.
+// all data, so [Start] accepts only loopback addresses. The files are read again when they change.
 type Security struct {
 	// SecretFile holds the cluster's shared secret. Nodes, and Go clients without a user, must prove that they have
 	// it. Redis clients send it as their password. The secret encrypts nothing.
 	SecretFile string
-	// SecretOptional also admits nodes and clients without the secret, while a running cluster introduces one.
+	// SecretOptional also admits nodes and clients without the secret, while a running cluster introduces one. It implies
+	// AllowOpenPorts.
 	SecretOptional bool
-	// SecretStrict refuses nodes and clients of releases that know only the old proof of the secret, for which the
-	// secret's SHA-256 hash is enough.
+	// SecretStrict makes it an error if the secret is missing or optional.
 	SecretStrict bool
 	// PasswordFile holds a separate password for Redis clients. By itself it protects only their ports.
 	PasswordFile string
@@ -145,6 +145,9 @@ type Security struct {
 	// SentinelLogin says whether clients of the Sentinel port must log in to find the master and receive events:
 	// "required" (the default) or "optional". Commands that change the cluster always need a login.
 	SentinelLogin string
+	// AllowOpenPorts lets the node start although other machines can use its peer port or a client port without credentials.
+	// Set it only on a network that you trust with all data.
+	AllowOpenPorts bool
 }
 
 // Tuning holds the settings that rarely need changing. Zero selects the default of each.

@@ -62,6 +62,7 @@ var (
 		"--secret-file": "Security.SecretFile", "--secret-optional": "Security.SecretOptional", "--secret-strict": "Security.SecretStrict",
 		"--password-file": "Security.PasswordFile", "--tls-cert": "Security.CertFile", "--tls-key": "Security.KeyFile",
 		"--tls-ca": "Security.CAFile", "--tls-auth-clients": "Security.RedisClientCerts", "--sentinel-login": "Security.SentinelLogin",
+		"--allow-open-ports": "Security.AllowOpenPorts",
 
 		"--election-timeout": "Tuning.ElectionTimeout", "--heartbeat": "Tuning.Heartbeat", "--clock-drift": "Tuning.ClockDrift",
 		"--snapshot-every": "Tuning.SnapshotBytes", "--snapshot-rate": "Tuning.SnapshotRate",

@@ -49,7 +49,10 @@ func (c *nodeConfig) identify(ctx context.Context) (err error) {
 	if !member {
 		return node.RemovedError(c.self.ID)
 	}
-	return cmp.Or(c.adopt(c.stored), c.completeAddresses(c.lastAddresses(known)))
+	if err := cmp.Or(c.adopt(c.stored), c.completeAddresses(c.lastAddresses(known))); err != nil {
+		return err
+	}
+	return c.protectPorts()
 }
 
 // founderMap returns the cluster map for a node that was started with the list of initial members.

@@ -45,6 +45,9 @@ func awaitIdentity(ctx context.Context, c nodeConfig) error {
 	if err := c.completeAddresses(ring.Member{}); err != nil {
 		return err
 	}
+	if err := c.protectPorts(); err != nil {
+		return err
+	}
 	if err := c.checkRivals(ctx); err != nil {
 		return err
 	}

@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors/tcp"
@@ -69,46 +68,6 @@ func (s security) profileLogin() func([]byte) bool {
 		return nil
 	}
 	return s.peers.Secret.Matches
-}
-
-// openPorts reports which ports accept clients without any credentials.
-func (s security) openPorts() (peer, redis bool) {
-	if s.peers.RequiresSecret() {
-		return false, false
-	}
-	return s.peers.TLS == nil, s.auth != tls.RequireAndVerifyClientCert && s.password == nil
-}
-
-// warnIfOpen warns about ports that need no credentials. Loopback ports are exempt only on a node without
-// any protection, whose operator expects none.
-func (c nodeConfig) warnIfOpen() {
-	s := c.security
-	protected := s.password != nil || s.peers != tcp.Credentials{}
-	peer, redis := s.openPorts()
-	redis = redis && node.DefaultUserIsOpen(c.users)
-	var names, addresses []string
-	if peer && (protected || !setup.IsLoopback(c.listen)) {
-		names, addresses = append(names, "peer"), append(addresses, setup.Shown(c.listen))
-	}
-	clientPorts := []string{c.redis}
-	for _, setting := range c.optional {
-		clientPorts = append(clientPorts, setting.listen)
-	}
-	for _, address := range clientPorts {
-		if redis && address != "" && (protected || !setup.IsLoopback(address)) {
-			names, addresses = slices.Compact(append(names, "redis")), append(addresses, setup.Shown(address))
-		}
-	}
-	if len(names) == 0 {
-		return
-	}
-	fix := "give all nodes --secret-file"
-	if s.peers.SecretOptional {
-		fix = "remove --secret-optional once all nodes and clients have the secret"
-	} else if s.password != nil {
-		fix = "--password-file protects only the Redis port, so " + fix
-	}
-	c.log.Warn(setup.DescribeOpenPorts(names)+"; "+fix, "ports", strings.Join(addresses, " "))
 }
 
 // warnOfSentinelLogin warns if other machines can use the Sentinel port without the credentials that the other client

@@ -65,7 +65,7 @@ func (c *cluster) start(h host) {
 	defer log.Close()
 	cmd := h.command(*program, "serve", "--data-dir", h.String(), "--join", c.peers(), "--advertise", h.address(peerPort),
 		"--advertise-standalone", h.address(standalonePort), "--advertise-sentinel", h.address(sentinelPort),
-		"--advertise-replica", h.address(replicaPort), "--http", h.address(httpPort))
+		"--advertise-replica", h.address(replicaPort), "--http", h.address(httpPort), "--allow-open-ports")
 	cmd.Stderr = log
 	if err := cmd.Start(); err != nil {
 		c.t.Fatal(err)

@@ -158,6 +158,9 @@ func TestComposeFile(t *testing.T) {
 		if slices.ContainsFunc(s.Ports, func(port string) bool { return !strings.HasPrefix(port, "127.0.0.1:") }) {
 			t.Errorf("%s has no password, but publishes %v", name, s.Ports)
 		}
+		if env["UNDERSTUDY_ALLOW_OPEN_PORTS"] != "true" {
+			t.Errorf("%s has no secret, so it would refuse to start", name)
+		}
 		if data := env["UNDERSTUDY_MAX_MEMORY"]; data != "auto" || mebibytes(t, s.Memory) < 512 {
 			t.Errorf("%s: --max-memory is %q of %s", name, data, s.Memory)
 		}

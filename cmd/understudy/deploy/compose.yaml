@@ -26,6 +26,9 @@ x-node: &node
 x-environment: &environment
   UNDERSTUDY_DATA_DIR: /var/lib/understudy
   UNDERSTUDY_JOIN: node1:7100,node2:7100,node3:7100
+  # The nodes must listen on the Compose network, but their ports are published only on 127.0.0.1. Any container in that
+  # network has full access. Before you publish a port more widely, replace this line with UNDERSTUDY_SECRET_FILE.
+  UNDERSTUDY_ALLOW_OPEN_PORTS: "true"
   UNDERSTUDY_LISTEN_STANDALONE: 0.0.0.0:6379
   UNDERSTUDY_LISTEN_SENTINEL: 0.0.0.0:26379 # not published, because it answers with names of the Compose network
   UNDERSTUDY_HTTP: 0.0.0.0:7200

@@ -50,7 +50,7 @@ func aclSetUser(r *request) {
 			return change, "ERR " + err.Error()
 		case name == acl.DefaultName && r.conn.server.requiresPassword() && changed.NoPassword && slices.ContainsFunc(rules, isNoPass):
 			return change, "ERR Error in ACL SETUSER modifier 'nopass': the default user needs the password from --password-file or " +
-				"--secret-file while the node has one of these flags"
+				"--secret-file while the node has one of these flags. A node whose ports only the users protect needs --allow-open-ports"
 		case old == nil || changed.Encode() != old.Encode():
 			change.Set = []directory.User{{Name: name, Rules: changed.Encode()}}
 		}

@@ -104,6 +104,9 @@ func (f *serveFlags) complete(previous map[string]string) error {
 	if !f.given("secret-strict") && f.secret.File != "" && !f.secret.Optional {
 		f.secret.Strict = previous["secret-strict"] != ""
 	}
+	if !f.given("allow-open-ports") {
+		f.allowOpen = previous["allow-open-ports"] != "" && !f.protectsAllPorts()
+	}
 	// A start that names the Sentinel port describes it completely, so it gets the default, which is the stricter mode.
 	namesSentinelPort := f.given("advertise-sentinel") || f.given("listen-sentinel")
 	if login := previous["sentinel-login"]; login != "" && !f.given("sentinel-login") && !namesSentinelPort {
@@ -116,6 +119,13 @@ func (f *serveFlags) complete(previous map[string]string) error {
 		return f.settings.memory.limit.Set(size)
 	}
 	return nil
+}
+
+// protectsAllPorts reports whether no port is open, whatever the users are. Such a start ends the permission for open ports,
+// so that the permission cannot hide a later loss of the protection.
+func (f *serveFlags) protectsAllPorts() bool {
+	redisNeedsLogin := f.tls.clients == defaultClientAuth || f.settings.password != ""
+	return (f.secret.File != "" && !f.secret.Optional) || (f.tls.Cert != "" && redisNeedsLogin)
 }
 
 // checkReadableAgain returns an error if a path no longer leads to the file of the previous start. That is always so
@@ -149,6 +159,9 @@ func (f *serveFlags) remembered() (values map[string]string, err error) {
 	}
 	if f.secret.Strict {
 		values["secret-strict"] = "true"
+	}
+	if (f.allowOpen || f.secret.Optional) && !f.protectsAllPorts() {
+		values["allow-open-ports"] = "true"
 	}
 	if f.tls.clients != defaultClientAuth {
 		values["tls-auth-clients"] = f.tls.clients

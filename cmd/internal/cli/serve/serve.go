@@ -39,6 +39,7 @@ type serveFlags struct {
 	log         cli.LogFlags
 	retiredExit uint8
 	holdLevel   bool
+	allowOpen   bool
 	given       func(flag string) bool
 }
 
@@ -50,11 +51,13 @@ func newServe() *cobra.Command {
 		Long: `Run one node of a cluster. A node with an empty data directory joins the cluster at --join.
 If no cluster exists yet, it waits until you run 'understudy init' on one machine.
 
+A node that listens beyond loopback needs --secret-file, certificates or --allow-open-ports.
+
 The node remembers its advertised addresses, its zone, its memory limit, and the paths of
 its secret, password and TLS files. SIGINT or SIGTERM shuts it down gracefully.
 docs/reference/configuration.md has the details.`,
 		Example: `  # Join a cluster, with a port that looks like a single Redis server:
-  understudy serve --data-dir data --join 10.0.0.1:7100 \
+  understudy serve --data-dir data --join 10.0.0.1:7100 --secret-file secret \
     --advertise 10.0.0.2:7100 --advertise-standalone 10.0.0.2:6379
 
   # Start that node again, now also as a Sentinel:
@@ -79,7 +82,8 @@ var serveGroups = []cli.FlagGroup{
 	{Title: "Listen addresses (default: as advertised; all interfaces for a host name)",
 		Names: "listen listen-standalone listen-sentinel listen-redis listen-replica"},
 	{Title: "Memory", Names: "memory-budget max-memory"},
-	{Title: "Security", Names: "secret-file secret-strict secret-optional password-file sentinel-login tls-cert tls-key tls-ca tls-auth-clients"},
+	{Title: "Security",
+		Names: "secret-file secret-strict secret-optional password-file sentinel-login tls-cert tls-key tls-ca tls-auth-clients allow-open-ports"},
 	{Title: "Creating a cluster without init", Names: "members node partitions replication-factor"},
 	{Title: "Tuning", Names: "election-timeout heartbeat leases clock-drift pipeline-order snapshot-every snapshot-rate journal-generation compare-every"},
 	{Title: "Logs, upgrades and service managers", Names: "log-level log-format hold-level retired-exit-code"},
@@ -110,6 +114,8 @@ func (f *serveFlags) add(flags *pflag.FlagSet) {
 	f.settings.add(flags)
 	f.tls.add(flags)
 	f.secret.Add(flags)
+	flags.BoolVar(&f.allowOpen, "allow-open-ports", false, "start even if other machines can read and change all data without "+
+		"credentials; remembered until the node is protected")
 	f.log.Add(flags, "info")
 	flags.BoolVar(&f.holdLevel, "hold-level", false, "keep the cluster's feature level until 'understudy upgrade --finish', so that "+
 		"all nodes can still be downgraded")

@@ -82,6 +82,7 @@ func (f serveFlags) config() (server.Config, error) {
 		PipelineOrder: f.settings.order, ClusterMode: f.settings.clusterMode, HoldLevel: f.holdLevel,
 		Security: securityOf(f.secret, f.settings, f.tls), Tuning: f.settings.tuning(),
 	}
+	c.Security.AllowOpenPorts = f.allowOpen
 	if f.given("cluster") {
 		c.ClusterName = f.cluster
 	}

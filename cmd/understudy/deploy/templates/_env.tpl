@@ -54,7 +54,7 @@ The value env, as a JSON object of strings. An empty variable counts as unset, b
 YAML reads an unquoted no or off as false, so a Boolean becomes the word that its variable expects.
 */}}
 {{- define "understudy.givenEnv" -}}
-{{- $isSwitch := "^UNDERSTUDY_(LEASES|HOLD_LEVEL|SECRET_STRICT|SECRET_OPTIONAL|JSON)$" }}
+{{- $isSwitch := "^UNDERSTUDY_(LEASES|HOLD_LEVEL|SECRET_STRICT|SECRET_OPTIONAL|ALLOW_OPEN_PORTS|JSON)$" }}
 {{- $mayBeOff := list "MAX_MEMORY" "IDLE_TIMEOUT" "COMPARE_EVERY" "HTTP" "ADVERTISE_(STANDALONE|SENTINEL|REPLICA)" "(SECRET|PASSWORD)_FILE"
   "TLS_(CERT|KEY|CA)" | join "|" | printf "^(GOGC|GOMEMLIMIT|UNDERSTUDY_(%s))$" }}
 {{- $env := dict }}

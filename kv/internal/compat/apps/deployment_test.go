@@ -41,7 +41,7 @@ func (d *deployment) startUnderstudy(t *testing.T, partitions string) {
 		serve := []string{
 			*program, "serve", "--node", strconv.Itoa(i + 1), "--members", strings.Join(members, ","),
 			"--data-dir", t.TempDir(), "--http", h.address(httpPort), "--log-level", "error", "--partitions", partitions,
-			"--password-file", passwordFile, "--advertise-standalone", h.address(dataPort),
+			"--password-file", passwordFile, "--allow-open-ports", "--advertise-standalone", h.address(dataPort),
 		}
 		if d.sentinelPort != dataPort {
 			serve = append(serve, "--advertise-sentinel", h.address(d.sentinelPort))
