@@ -120,7 +120,7 @@ func (s *Store) runUnderCeiling(ops []Op) {
 		s.growUnderCeiling(ops, s.growthOfLoad(ops[0].Value))
 		return
 	}
-	if len(ops) > 0 && ops[0].Kind == KeepPiece { // nor can a piece
+	if len(ops) > 0 && (ops[0].Kind == KeepPiece || ops[0].Kind == WriteDraft) { // nor can a piece or a draft
 		s.growUnderCeiling(ops, ops[0].Bytes())
 		return
 	}

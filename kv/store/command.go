@@ -317,6 +317,13 @@ const (
 	// Follow returns as Value the next page of the keys with a prefix, for a mirror: see [FollowOp] and package follow. It is the only
 	// operation of a read, and needs [LimitsLevel]. It is [OutOfMemory] if the store cannot follow another prefix.
 	Follow
+
+	// WriteDraft adds bytes to the invisible next value of Key: see [WriteDraftOp] and [Result.DraftID]. The write that completes the
+	// value stores it as a Put does. It is [Mismatch] if the store lacks the earlier bytes, and [OutOfMemory] if the whole value does
+	// not fit beside the old one. This kind and the following one need [SafetyLevel], and are each the only operation of their command.
+	WriteDraft
+	// DropDraft frees a draft that its client has given up: see [DropDraftOp].
+	DropDraft
 )
 
 // A Condition decides whether a write happens. If it fails, the result is [Mismatch] with the key's current Version,

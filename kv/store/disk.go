@@ -22,10 +22,10 @@ func (s *Store) SnapshotBytes() int {
 // RememberedBytes is the part of [Store.SnapshotBytes] that holds the replies that sessions remember.
 func (s *Store) RememberedBytes() int { return s.sessions.bytes }
 
-// storedBytes is the part of [Store.SnapshotBytes] that clients have stored: keys, values, loaded scripts and libraries. It
+// storedBytes is the part of [Store.SnapshotBytes] that clients have stored: keys, values, drafts, loaded scripts and libraries. It
 // leaves out the deadlines of keys and the unconfirmed elements, so that EXPIRE and pops work on a full disk.
 func (s *Store) storedBytes() int {
-	bytes := s.scripts.loaded.Bytes() + s.libraries.Bytes() + s.staged.bytes
+	bytes := s.scripts.loaded.Bytes() + s.libraries.Bytes() + s.staged.bytes + s.drafts.bytes
 	for _, t := range s.visibleTables() {
 		if t != nil {
 			bytes += t.StoredBytes()

@@ -7,8 +7,8 @@ import "github.com/understudy-kv/understudy/kv/internal/data/mix"
 //
 //  1. decodeEntry rejects a command that is malformed, or that needs a higher feature level. An entry without
 //     operations may raise that level, which all later phases consult.
-//  2. maintain advances the clock, expires and evicts keys, and frees abandoned sessions. It precedes every other
-//     refusal, so that time also passes while commands are refused, and it precedes prepare, which reads the clock.
+//  2. maintain advances the clock, expires and evicts keys, and frees abandoned sessions and drafts. It precedes every
+//     other refusal, so that time also passes while commands are refused, and it precedes prepare, which reads the clock.
 //  3. prepare sets the entry's limits for disk space and memory, and the time and random numbers that the command sees.
 //     A command without a session then runs at once, because nothing protects it from running twice.
 //  4. collectUpload fetches the pieces of a [Join]. It precedes admit, which forgets the pieces.
@@ -74,6 +74,7 @@ func (s *Store) decodeEntry(command []byte) bool {
 func (s *Store) maintain(c *entry) {
 	if s.level >= TypesLevel {
 		s.advanceClock(c)
+		s.drafts.expire(s.clock)
 	}
 	if s.eviction.tracker != nil {
 		s.evictFor(c)

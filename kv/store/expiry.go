@@ -48,9 +48,17 @@ func WithTime(command []byte, stamp, now uint64) []byte {
 	return slices.Concat(command, field.AppendFixed64(nil, timeField, max(now, 1)))
 }
 
-// Due returns the wall-clock time from which an entry would remove a key, or zero if no key expires. It returns 1 if
+// Due returns the wall-clock time from which an entry would remove a key or a draft, or zero if nothing expires. It returns 1 if
 // any entry would remove a key.
 func (s *Store) Due() uint64 {
+	keyDue, draftDue := s.keyDue(), s.drafts.due()
+	if keyDue == 0 || draftDue == 0 {
+		return max(keyDue, draftDue)
+	}
+	return min(keyDue, draftDue)
+}
+
+func (s *Store) keyDue() uint64 {
 	switch first, _, some := s.firstDeadline(); {
 	case !some:
 		return 0

@@ -134,6 +134,9 @@ var kindRows = [1 << 8]kindRow{
 	ImportLibraries: {"import-libraries", FidelityLevel, noKeys, moveOp | carriesKeys},
 
 	Follow: {"follow", LimitsLevel, noKeys, noArgs | readOnly | notLogged}, // Store.follow decides which locks it waits for
+
+	WriteDraft: {"write-draft", SafetyLevel, namedKeys, noArgs | anyType},
+	DropDraft:  {"drop-draft", SafetyLevel, namedKeys, noArgs | anyType | addsNoData | freesSpace},
 }
 
 // is reports whether k has one of the flags.

@@ -196,6 +196,9 @@ func (c Command) validateParts() error {
 	if c.Large && len(c.Parts) > 0 {
 		return errLargeParts
 	}
+	if len(c.Parts) > 0 && c.only(WriteDraft) { // a part must be undoable
+		return errDraft
+	}
 	rest := c.Ops
 	for _, n := range c.Parts {
 		if n == 0 || int(n) > len(rest) {
@@ -270,6 +273,8 @@ func (o *Op) validate() error {
 		return errors.New("kv: exactly one of TTL and ExpiresAt must be positive")
 	case o.Kind.is(hasRange) && !o.hasValidRange():
 		return errRound
+	case o.Kind == WriteDraft && !o.isValidDraftWrite():
+		return errDraft
 	case o.Kind == SetEviction:
 		_, _, err := o.EvictionChange()
 		return err

@@ -232,6 +232,11 @@ func (s *Store) runOne(o *Op) Result {
 		return s.scan(o)
 	case Follow:
 		return s.follow(o)
+	case WriteDraft:
+		return s.writeDraft(o)
+	case DropDraft:
+		s.drafts.take(o)
+		return Result{Code: OK}
 	case RandomKey:
 		return s.randomKey()
 	case Clear:

@@ -91,7 +91,7 @@ func (p *Program) SetAllowance(bytes int) { p.allowance = allowance{full: bytes,
 // MaySpan reports whether a [Program] can run the operations of a valid command.
 func MaySpan(ops []Op) bool {
 	for i := range ops {
-		if o := &ops[i]; o.Keyless() && !o.runsEverywhere() && o.Kind != GetLibraries {
+		if o := &ops[i]; (o.Keyless() || o.mustBeAlone()) && !o.runsEverywhere() && o.Kind != GetLibraries {
 			return false
 		}
 	}

@@ -85,6 +85,8 @@ func (o *Op) keepUserFields() bool {
 		kept.Limit, kept.Cursor, kept.WithValues = o.Limit, o.Cursor, o.WithValues
 	case Follow:
 		kept.Key, kept.Value = o.Key, o.Value
+	case WriteDraft, DropDraft:
+		kept.Key, kept.Value, kept.Version, kept.Offset, kept.Until = o.Key, o.Value, o.Version, o.Offset, o.Until
 	case Clear:
 		kept.OnlyDB = o.OnlyDB
 	case withheld:

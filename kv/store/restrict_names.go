@@ -42,6 +42,8 @@ var commandsOfKind = [1 << 8][]string{
 	Exists:       {"touch", "exists", "type", "watch"},
 	Put:          {"set", "mset", "setnx", "getset", "cas"},
 	PutExpiring:  {"set", "setex", "psetex"},
+	WriteDraft:   {"set"},
+	DropDraft:    {"set"},
 	Delete:       {"del", "unlink", "getdel"},
 	Add:          {"incrby", "decrby", "incr", "decr"},
 	Append:       {"append"},

@@ -256,7 +256,7 @@ func (c *Command) validateRound() error {
 		switch o := &rest[i]; {
 		case o.isAboutAllKeys() && !o.Kind.is(notLogged), o.Kind == GetLibraries:
 		case first.Kind == Step && o.Kind.is(stepOnly):
-		case o.Keyless() || o.IsScript() || o.Kind == Begin:
+		case o.Keyless() || o.mustBeAlone() || o.IsScript() || o.Kind == Begin:
 			return errRound
 		}
 	}

@@ -22,7 +22,8 @@ const (
 	cutoffSection        = 14
 	orderedSection       = 15
 	librarySection       = 16
-	lastSection          = librarySection
+	draftSection         = 17
+	lastSection          = draftSection
 )
 
 // A section is a part of a [Snapshot]. It holds its state as it was when the snapshot began.
@@ -43,7 +44,8 @@ func (s *Store) sections() (all []section) {
 	all = append(all, new(s.notificationSection()), new(s.evictionSection()), new(s.masterSection()))
 	all = append(all, new(s.scanSection()), new(s.redeliverySection()))
 	all = append(all, new(partsSection(s.removalParts())), new(partsSection(s.cutoffParts())))
-	return append(all, new(s.orderedSection()), s.librarySection(), &encodedSection{endOfSections})
+	all = append(all, new(s.orderedSection()), s.librarySection(), new(partsSection(s.drafts.snapshotParts())))
+	return append(all, &encodedSection{endOfSections})
 }
 
 // An encodedSection is short enough to be encoded when the snapshot begins.
@@ -106,6 +108,8 @@ func (l *Loader) takeSection(r *stateReader) {
 		l.takeOrdered(r)
 	case tag == librarySection:
 		l.takeLibraries(r)
+	case tag == draftSection:
+		l.takeDraftChunk(r)
 	default:
 		l.fail("unknown section %d", tag)
 	}

@@ -29,6 +29,7 @@ type Store struct {
 	halfApplied bool // a job is suspended, or was cancelled
 	scripts     *scriptState
 	staged      staging
+	drafts      drafts
 	throttle    throttle
 	prefixes    prefixStats
 	participant participant
@@ -156,7 +157,7 @@ func (s *Store) Digest() uint64 {
 	if s.level >= ApplicationLevel {
 		h = s.scripts.digest(mix.Word(h, s.place.number()))
 	}
-	for _, part := range slices.Concat(s.roundState(), s.layoutParts(), s.removalParts(), s.cutoffParts()) {
+	for _, part := range slices.Concat(s.roundState(), s.layoutParts(), s.removalParts(), s.cutoffParts(), s.drafts.snapshotParts()) {
 		h = mix.Bytes(h, part)
 	}
 	return s.sessions.digest(s.databases.digest(h))

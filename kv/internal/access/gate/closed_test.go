@@ -69,7 +69,7 @@ func validOps() (ops []store.Op) {
 func TestEveryKindIsClassified(t *testing.T) {
 	kinds := classification{
 		open: `get exists length size scan put delete add append range overwrite put-expiring do begin require clear random-key
-			withheld piece join eval eval-read-only get-notifications follow`,
+			withheld piece join eval eval-read-only get-notifications follow write-draft drop-draft`,
 		closed: `swap load-script flush-scripts find-script open-epoch decide step try export import order-messages reserve-time
 			export-range import-keys set-layout measure-range export-piece keep-piece set-notifications set-eviction get-eviction
 			set-redelivery get-redelivery confirm-pops export-removals import-removals change-libraries get-libraries set-libraries
