@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"sync"
 	"testing"
 	"testing/iotest"
 
@@ -79,23 +77,6 @@ func TestTransferOfChangedValue(t *testing.T) {
 	put := func() { c.Put(ctx, "k", []byte("mine")) }
 	remove := func() { c.Delete(ctx, "k") }
 	for _, meddle := range []func(){put, remove} {
-		var meddling sync.WaitGroup
-		uploading, stop := context.WithCancel(ctx)
-		meddling.Go(func() {
-			for uploading.Err() == nil {
-				meddle()
-			}
-		})
-		var n int64
-		var err error
-		for err == nil {
-			n, err = c.Upload(ctx, "k", bytes.NewReader(value))
-		}
-		stop()
-		meddling.Wait()
-		if !errors.Is(err, client.ErrChanged) || !errors.Is(err, client.ErrUnknown) || (n != 4<<20 && n != 8<<20) {
-			t.Errorf("uploaded %d bytes: %v", n, err)
-		}
 		if _, err := c.Upload(ctx, "k", bytes.NewReader(value)); err != nil {
 			t.Fatal(err)
 		}

@@ -19,7 +19,7 @@ func releaseContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 }
 
-// releases counts the releases of locks that are in progress, so that [Client.Close] does not cancel them.
+// releases counts the releases of locks and drafts that are in progress, so that [Client.Close] does not cancel them.
 type releases struct {
 	mu      sync.Mutex
 	running int

@@ -285,7 +285,9 @@ func TestLongValuesOfUser(t *testing.T) {
 		t.Errorf("read %d bytes: %v", len(got), err)
 	}
 	expectDenied(t, "Put", c.Put(ctx, "theirs", value), client.ErrInvalid)
-	expectDenied(t, "Upload", errOf(c.Upload(ctx, "mine", bytes.NewReader(value))), client.ErrUnknown)
+	for _, size := range []int{len(value), store.MaxLargeValueBytes + 1} {
+		expectDenied(t, "Upload", errOf(c.Upload(ctx, "theirs", bytes.NewReader(make([]byte, size)))), client.ErrInvalid)
+	}
 	spread := fields{"mine1": string(value), "mine2": "", "mine3": "", "theirs": ""}
 	expectDenied(t, "MSet", c.MSet(ctx, spread), client.ErrInvalid)
 	delete(spread, "theirs")
@@ -295,9 +297,9 @@ func TestLongValuesOfUser(t *testing.T) {
 	var size int64
 	var err error
 	for i := 0; err == nil; i++ {
-		size, err = c.Upload(ctx, fmt.Sprint("mine, filler ", i), bytes.NewReader(make([]byte, 32<<20)))
+		size, err = c.Upload(ctx, fmt.Sprint("mine, filler ", i), bytes.NewReader(make([]byte, 8<<20)))
 	}
-	if !errors.Is(err, client.ErrOutOfMemory) || errors.Is(err, client.ErrUnavailable) != (size == 0) {
+	if !errors.Is(err, client.ErrOutOfMemory) || !errors.Is(err, client.ErrUnavailable) || size != 0 {
 		t.Errorf("an upload has stopped after %d bytes: %v", size, err)
 	}
 	for _, err := range []error{c.Put(ctx, "mine", value), c.MSet(ctx, spread)} {

@@ -3,16 +3,19 @@ package client
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// A spool holds the complete input of an upload, so that an input that breaks off never replaces a value.
+// A spool holds the complete input of an upload, so that an input that breaks off never replaces a value, and so that the upload can
+// begin again.
 type spool struct {
-	io.Reader
+	parts []*io.SectionReader // the input, in order
 	size  int64
 	file  *os.File // a temporary file, or nil
 	filed int64    // how many bytes are in that file
@@ -21,26 +24,40 @@ type spool struct {
 // fill reads r to its end, unless r is already stored completely. It stops once size exceeds the longest value, or ctx ends.
 // The first piece stays in memory, and so does whatever the temporary file cannot take.
 func (s *spool) fill(ctx context.Context, r io.Reader) error {
-	if size, isStored := storedSize(r); isStored {
-		s.Reader, s.size = r, size
+	if rest := takeStored(r); rest != nil {
+		s.parts, s.size = []*io.SectionReader{rest}, rest.Size()
 		return nil
 	}
-	var inMemory []io.Reader
 	for more := true; more && s.size <= store.MaxLongBytes && ctx.Err() == nil; {
 		piece, err := readPiece(r, pieceBytes)
 		if err != nil {
 			return err
 		}
 		more, s.size = len(piece) == pieceBytes, s.size+int64(len(piece))
-		isFiled := len(inMemory) == 1 && more && s.appendToFile(piece)
+		isFiled := len(s.parts) == 1 && more && s.appendToFile(piece)
 		if !isFiled {
-			inMemory = append(inMemory, bytes.NewReader(piece))
+			s.parts = append(s.parts, sectionOf(piece))
 		}
 	}
 	if s.filed > 0 {
-		inMemory[0] = io.MultiReader(inMemory[0], io.NewSectionReader(s.file, 0, s.filed))
+		s.parts = slices.Insert(s.parts, 1, io.NewSectionReader(s.file, 0, s.filed))
 	}
-	s.Reader = io.MultiReader(inMemory...)
+	return nil
+}
+
+func sectionOf(b []byte) *io.SectionReader {
+	return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))
+}
+
+// readAt fills b with the bytes at an offset of the input.
+func (s *spool) readAt(b []byte, offset int64) error {
+	for _, part := range s.parts {
+		n := max(min(int64(len(b)), part.Size()-offset), 0)
+		if _, err := io.ReadFull(io.NewSectionReader(part, offset, n), b[:n]); err != nil {
+			return fmt.Errorf("client: cannot read all %d bytes of the upload: %w", s.size, err)
+		}
+		b, offset = b[n:], max(offset-part.Size(), 0)
+	}
 	return nil
 }
 
@@ -68,24 +85,41 @@ func (s *spool) close() {
 	}
 }
 
-// storedSize returns the remaining size of a reader whose bytes are in memory or in a regular file.
-func storedSize(r io.Reader) (size int64, isStored bool) {
+// takeStored returns the rest of a reader whose bytes are in memory or in a regular file, and advances the reader to its end. It
+// returns nil for any other reader.
+func takeStored(r io.Reader) *io.SectionReader {
 	switch r := r.(type) {
-	case *bytes.Reader:
-		return int64(r.Len()), true
 	case *bytes.Buffer:
-		return int64(r.Len()), true
+		return sectionOf(r.Next(r.Len()))
+	case *bytes.Reader:
+		return takeRest(r, r.Size())
 	case *strings.Reader:
-		return int64(r.Len()), true
+		return takeRest(r, r.Size())
 	case *os.File:
 		info, err := r.Stat()
-		if err != nil || !info.Mode().IsRegular() {
-			return 0, false
+		if err == nil && info.Mode().IsRegular() && info.Size() > pieceBytes { // files in /proc and /sys have no real size
+			return takeRest(r, info.Size())
 		}
-		offset, err := r.Seek(0, io.SeekCurrent)
-		return info.Size() - offset, err == nil && info.Size() > pieceBytes // files in /proc and /sys have no real size
 	}
-	return 0, false
+	return nil
+}
+
+// A storedReader can be read more than once.
+type storedReader interface {
+	io.ReaderAt
+	io.Seeker
+}
+
+// takeRest is takeStored for a reader with a known size.
+func takeRest(r storedReader, size int64) *io.SectionReader {
+	offset, err := r.Seek(0, io.SeekCurrent)
+	if err == nil {
+		_, err = r.Seek(size, io.SeekStart)
+	}
+	if err != nil {
+		return nil
+	}
+	return io.NewSectionReader(r, offset, max(size-offset, 0))
 }
 
 // readPiece reads limit bytes, or fewer if r returns [io.EOF]. Unlike [io.ReadFull], it does not confuse that end with the
