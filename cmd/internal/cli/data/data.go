@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strconv"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -109,7 +111,8 @@ func newGet() *cobra.Command {
 		Use:   "get KEY",
 		Short: "Print the value of a key (exit code 1 if it does not exist)",
 		Long: `Print the value of a key, followed by a newline. With --file, write the exact value to a
-file instead. Values of any size are supported, but large ones need a longer --timeout.
+file instead. Only its owner can read a new file, and an existing file keeps its mode. Values
+of any size are supported, but large ones need a longer --timeout.
 
 On a terminal, control characters and invalid UTF-8 are shown as escapes such as \x1b. A
 pipe or file receives the exact bytes.`,
@@ -138,15 +141,36 @@ func get(ctx context.Context, c *client.Client, key string, out io.Writer) error
 
 // getFile writes a value to a file. After a failure, an existing file is unchanged.
 func getFile(ctx context.Context, c *client.Client, key, path string) error {
-	part, err := os.Create(path + ".part")
+	part, err := os.CreateTemp(filepath.Dir(path), ".understudy-get-*")
 	if err != nil {
+		return fmt.Errorf("cannot create %s: %w", path, errors.Unwrap(err))
+	}
+	defer os.Remove(part.Name())
+	defer part.Close()
+	if err := download(ctx, c, key, part); err != nil {
 		return err
 	}
-	err = errors.Join(download(ctx, c, key, part), part.Close())
-	if err != nil {
-		return errors.Join(err, os.Remove(part.Name()))
+	if err := errors.Join(inheritAccess(part, path), part.Sync(), part.Close()); err != nil {
+		return err
 	}
 	return os.Rename(part.Name(), path)
+}
+
+// inheritAccess gives a private file the owner, group and mode of the file that it replaces, if any. If the owner or the group cannot
+// be kept, the file stays private, because the same mode would admit other users.
+func inheritAccess(file *os.File, replaced string) error {
+	info, err := os.Stat(replaced)
+	if err != nil || !info.Mode().IsRegular() {
+		return nil
+	}
+	mode, owner := info.Mode().Perm(), info.Sys().(*syscall.Stat_t)
+	if file.Chown(int(owner.Uid), int(owner.Gid)) != nil {
+		mode &= 0o700
+	}
+	if err := file.Chmod(mode); !errors.Is(err, errors.ErrUnsupported) && !errors.Is(err, os.ErrPermission) { // as on FAT
+		return err
+	}
+	return nil
 }
 
 func download(ctx context.Context, c *client.Client, key string, out io.Writer) error {
@@ -167,9 +191,9 @@ func newPut() *cobra.Command {
 		Long: `Set the value of a key. With --file, read the value from a file of up to 512 MiB, or from
 standard input if the file name is -.
 
-Standard input is read to its end before anything is written. A value larger than 4 MiB is
-written in chunks, so the write is not atomic: other clients can see a partial value, and
-an interrupted write leaves one behind. Large values need a longer --timeout.`,
+The write is atomic at every size: other clients never see a part of the value, and an
+interrupted write leaves the old value or the whole new one. Standard input is read to its
+end before anything is written. Large values need a longer --timeout.`,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if file != "" {
 				return cli.Exactly(1)(cmd, args)
@@ -202,11 +226,7 @@ func putFile(ctx context.Context, c *client.Client, key, path string) error {
 	return upload(ctx, c, key, in)
 }
 
-// upload stores the content of in at a key. Its error reports how much of the value was written.
 func upload(ctx context.Context, c *client.Client, key string, in io.Reader) error {
-	size, err := c.Upload(ctx, key, in)
-	if err != nil && size > 0 {
-		err = fmt.Errorf("only the first %d bytes were written: %w", size, err)
-	}
+	_, err := c.Upload(ctx, key, in)
 	return err
 }
