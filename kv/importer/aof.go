@@ -3,11 +3,13 @@ package importer
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Since Redis 7, an append-only file (AOF) is a directory. Its manifest lists a base file, which is usually an RDB file,
@@ -80,24 +82,48 @@ func readManifest(path string) (base string, increments []string) {
 	return base, increments
 }
 
-// newerAOF returns the path of an AOF with a default name that lies beside an RDB file and has later writes, if any.
-func newerAOF(path string) string {
-	snapshot, err := os.Stat(path)
+// newerAOF returns the path of a part of an AOF that lies beside an RDB file and has later writes, if any. The snapshot in that file
+// began at ctime, in Unix seconds, unless that is empty. A copy has a later modification time, and so has a long BGSAVE.
+func newerAOF(path, ctime string) string {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil || path == "" {
+		return ""
+	}
+	snapshot, err := os.Stat(resolved)
 	if err != nil {
 		return ""
 	}
-	dir := filepath.Dir(path)
-	candidates := []string{filepath.Join(dir, "appendonly.aof")}
-	_, increments := readManifest(filepath.Join(dir, "appendonlydir", "appendonly.aof"+manifestSuffix))
-	for _, name := range increments {
-		candidates = append(candidates, filepath.Join(dir, "appendonlydir", name))
+	savedAt := snapshot.ModTime()
+	if seconds, err := strconv.ParseInt(ctime, 10, 64); err == nil && seconds < savedAt.Unix() {
+		savedAt = time.Unix(seconds+1, 0)
 	}
-	for _, candidate := range candidates {
-		if info, err := os.Stat(candidate); err == nil && info.Size() > 0 && info.ModTime().After(snapshot.ModTime()) {
-			return candidate
+	for _, part := range aofPartsIn(filepath.Dir(resolved)) {
+		info, err := os.Stat(part)
+		if err == nil && info.Size() > 0 && info.ModTime().After(savedAt) && !os.SameFile(info, snapshot) {
+			return part
 		}
 	}
 	return ""
+}
+
+// aofPartsIn lists the files that a Redis with this working directory may load instead of its RDB file.
+func aofPartsIn(dir string) (paths []string) {
+	files := os.DirFS(dir)
+	single, _ := fs.Glob(files, "*.aof") // the patterns are valid
+	manifests, _ := fs.Glob(files, "*/*"+manifestSuffix)
+	for _, name := range single {
+		paths = append(paths, filepath.Join(dir, name))
+	}
+	for _, manifest := range manifests {
+		base, names := readManifest(filepath.Join(dir, manifest))
+		if base != "" {
+			names = append(names, base)
+		}
+		for _, name := range names {
+			paths = append(paths, filepath.Join(dir, filepath.Dir(manifest), name))
+		}
+	}
+	return paths
 }
 
 const aofAdvice = "only RDB data can be imported. If the Redis that wrote it is running, import from that. Otherwise run " +

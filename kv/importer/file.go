@@ -192,6 +192,9 @@ func (im *Importer) readFiles(ctx context.Context, files []*File) error {
 	if len(regular) == len(files) {
 		owners = nil // all keys have been compared
 	}
+	if err := im.beforeKeys(); err != nil {
+		return err
+	}
 	return im.pass(ctx, files, Loading, owners)
 }
 
@@ -207,13 +210,14 @@ func (im *Importer) pass(ctx context.Context, files []*File, phase Phase, owners
 	}
 	im.begin(phase, size)
 	validateOnly := phase != Loading && im.options.Cluster != nil
+	slots, isFromRedis := new(slotSet), false
 	for i, f := range files {
 		var w *writer
 		if phase == Loading {
 			w = im.newWriter(1)
 		}
 		l := im.newLoader(w)
-		l.validateOnly = validateOnly
+		l.validateOnly, l.slots = validateOnly, slots
 		if im.options.KeepExisting && f.section == nil {
 			// The commands would be found only after the outdated keys were written, and another import would keep those.
 			l.ifAOF = fmt.Errorf("%s begins an append-only file (AOF), so commands that change its keys may follow; %s",
@@ -228,6 +232,10 @@ func (im *Importer) pass(ctx context.Context, files []*File, phase Phase, owners
 		if !validateOnly {
 			im.copier.note(i, l.libraries)
 		}
+		isFromRedis = isFromRedis || l.isFromRedis()
+	}
+	if evidence := missingShards(files, slots); evidence != "" && isFromRedis {
+		im.tally.miss(evidence)
 	}
 	return im.copier.update(ctx) // only now, when the checksums have been verified
 }
@@ -248,9 +256,9 @@ func (im *Importer) readFile(ctx context.Context, f *File, l *loader) error {
 		im.tally.warn("The base of an append-only directory (AOF) lacks the writes that Redis logged in other files after it. " +
 			"Name the file in its directory, so that the import can check for such writes.")
 	}
-	if newer := newerAOF(f.path); newer != "" {
-		im.tally.warn(fmt.Sprintf("%s is newer than %s. If Redis runs with appendonly yes, it loads that instead, and the import lacks "+
-			"the latest writes.", newer, f.name))
+	if newer := newerAOF(f.path, l.aux["ctime"]); newer != "" && f.manifest == "" && l.isFromRedis() {
+		im.tally.miss(fmt.Sprintf("%s is newer than %s, so the import lacks the latest writes. Import from the running Redis, or run SAVE "+
+			"there and import the new file.", newer, f.name))
 	}
 	plainPath := f.path
 	if name != f.name { // Redis cannot load the compressed file, so no advice may name it

@@ -28,7 +28,7 @@ type Cluster interface {
 type Options struct {
 	// Cluster receives the data. If it is nil, the source is only checked and counted.
 	Cluster Cluster
-	// Replace allows a cluster that holds keys. Each imported key replaces the key of that name, and other keys stay.
+	// Replace allows a cluster that holds keys. Each imported key replaces the key of that name atomically, and other keys stay.
 	Replace bool
 	// KeepExisting allows a cluster that holds keys and is in use. A key is written atomically and only if it is absent,
 	// and is skipped if it is too large for that. The writes of large keys have the timeout of Cluster instead of Timeout.
@@ -38,6 +38,8 @@ type Options struct {
 	Selection Selection
 	// MayEvict, unless nil, selects the keys that [Report.Evictable] counts. It may be called from several goroutines.
 	MayEvict func(db uint8, key string, hasTTL bool) bool
+	// BeforeKeys, unless nil, runs once when the checks have passed, before the first key is written. Its error ends the import.
+	BeforeKeys func() error
 	// Timeout is how long the cluster or a source may be unavailable. The default is one minute.
 	Timeout time.Duration
 	// Notify, unless nil, receives events that an operator should see. It may be called from several goroutines.
@@ -149,6 +151,13 @@ func (im *Importer) notify(format string, args ...any) {
 	if im.options.Notify != nil {
 		im.options.Notify(fmt.Sprintf(format, args...))
 	}
+}
+
+func (im *Importer) beforeKeys() error {
+	if im.options.BeforeKeys == nil || im.options.Cluster == nil {
+		return nil
+	}
+	return im.options.BeforeKeys()
 }
 
 func (im *Importer) report() Report {

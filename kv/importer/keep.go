@@ -108,7 +108,7 @@ func (k *keeper) settleBatch(b *batch) (failure error) {
 func (k *keeper) writeLarge(it *rdb.Item) (outcome, error) {
 	db, key := uint8(it.DB), bytes.Clone(it.Key)
 	// This saves the upload of an existing key, and a needless report if that key is too large.
-	results, err := k.run([]store.Op{{Kind: store.Exists, DB: db, Key: key}})
+	results, err := k.im.runLarge([]store.Op{{Kind: store.Exists, DB: db, Key: key}})
 	if err != nil {
 		return 0, explainCall(err)
 	}
@@ -116,7 +116,7 @@ func (k *keeper) writeLarge(it *rdb.Item) (outcome, error) {
 		return kept, nil
 	}
 	if it.Longest <= store.MaxLargeValueBytes {
-		if o, err := k.attempt([]store.Op{creation(it)}); o != tooLarge {
+		if o, err := k.im.attempt([]store.Op{creation(it)}); o != tooLarge {
 			return o, err
 		}
 	}
@@ -128,16 +128,16 @@ func (k *keeper) writeLarge(it *rdb.Item) (outcome, error) {
 	if t.isTooLarge() {
 		return tooLarge, nil
 	}
-	return k.attempt(t.ops)
+	return k.im.attempt(t.ops)
 }
 
-// attempt runs one command that creates a large key.
-func (k *keeper) attempt(ops []store.Op) (outcome, error) {
-	slow := time.AfterFunc(k.im.options.Timeout, func() {
-		k.im.notify("Still writing the large key %s. If earlier imports were killed, their unfinished writes can delay it for "+
+// attempt runs one command that writes a large key.
+func (im *Importer) attempt(ops []store.Op) (outcome, error) {
+	slow := time.AfterFunc(im.options.Timeout, func() {
+		im.notify("Still writing the large key %s. If earlier imports were killed, their unfinished writes can delay it for "+
 			"ten minutes.", quote(ops[0].Key))
 	})
-	results, err := k.run(ops)
+	results, err := im.runLarge(ops)
 	slow.Stop()
 	if errors.Is(err, router.ErrInvalid) { // it exceeds a built-in limit, or what the leader's memory budget allows
 		return tooLarge, nil
@@ -154,11 +154,11 @@ func (k *keeper) attempt(ops []store.Op) (outcome, error) {
 	return outcomeOf(&ops[cause], results[cause])
 }
 
-// run submits a call and waits for it. The call has the timeout of the client, which restarts while an upload advances.
-func (k *keeper) run(ops []store.Op) ([]store.Result, error) {
+// runLarge submits a call and waits for it. The call has the timeout of the client, which restarts while an upload advances.
+func (im *Importer) runLarge(ops []store.Op) ([]store.Result, error) {
 	done := make(chan struct{})
 	call := &router.Call{Ops: ops, Done: func(*router.Call) { close(done) }}
-	k.writer.cluster.Submit([]*router.Call{call})
+	im.options.Cluster.Submit([]*router.Call{call})
 	<-done
 	return call.Results, call.Err
 }

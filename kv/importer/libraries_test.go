@@ -248,8 +248,8 @@ func TestScanningLibraries(t *testing.T) {
 	requireLeftOut(t, scan(), 2)
 	to.requireLibraries("a:1 b:1")
 	from.do("ACL SETUSER default -function")
-	if r := scan(); !strings.Contains(fmt.Sprint(r.Warnings), "refused FUNCTION LIST") {
-		t.Errorf("the warnings are %q", r.Warnings)
+	if r := scan(); !strings.Contains(fmt.Sprint(r.Missing), "refused FUNCTION LIST") {
+		t.Errorf("the report has %q as missing", r.Missing)
 	}
 }
 

@@ -53,6 +53,9 @@ func (im *Importer) copyServer(ctx context.Context, source Source, mode Mode) er
 	if err := im.prepare(ctx); err != nil {
 		return err
 	}
+	if err := im.beforeKeys(); err != nil {
+		return err
+	}
 	if shards[0].slots != nil {
 		im.notify("%v belongs to a Redis Cluster with %s.", source, Count(int64(len(shards)), "master"))
 	} else if im.options.Cluster != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/internal/data/rdb"
 	"github.com/understudy-kv/understudy/kv/internal/level"
 	"github.com/understudy-kv/understudy/kv/store"
+	"github.com/understudy-kv/understudy/ring"
 )
 
 // A loader counts the items of a file, snapshot or scan, writes their keys, and collects their function libraries.
@@ -29,13 +30,17 @@ type loader struct {
 	claim func(*rdb.Item) error
 	// ifAOF, unless nil, is the error for data that declares itself the beginning of an append-only file.
 	ifAOF error
+	// slots, unless nil, receives the slot of each key, even if that is not selected.
+	slots *slotSet
 
 	aux       map[string]string // the auxiliary fields that matter here
 	libraries libraryTexts
 	started   bool
+	lastDB    int
+	lastKey   []byte // the key to which KeyDB's auxiliary fields belong
 }
 
-// A destination is a writer, which replaces keys, or a keeper.
+// A destination is a writer, a replacer or a keeper.
 type destination interface {
 	writeKey(*rdb.Item) error
 	flush() error
@@ -44,12 +49,21 @@ type destination interface {
 // newLoader returns a loader that writes with w, unless w is nil.
 func (im *Importer) newLoader(w *writer) *loader {
 	l := &loader{tally: &im.tally, selection: im.options.Selection, libraries: libraryTexts{}}
-	if w != nil && im.options.KeepExisting {
+	switch {
+	case w == nil:
+	case im.options.KeepExisting:
 		l.writer = im.newKeeper(w)
-	} else if w != nil {
+	case im.wasEmpty && l.selection.isEverything():
 		l.writer = w
+	default:
+		l.writer = replacer{im, w}
 	}
 	return l
+}
+
+// isFromRedis reports whether the RDB data that was read is not a backup of Understudy, which has a time but names no server.
+func (l *loader) isFromRedis() bool {
+	return l.aux["ctime"] == "" || l.aux["redis-ver"]+l.aux["valkey-ver"] != ""
 }
 
 const readBufferBytes = 256 << 10
@@ -101,10 +115,20 @@ func (l *loader) load(it *rdb.Item) error {
 			return l.ifAOF
 		}
 		switch name {
-		case "redis-ver", "valkey-ver", "repl-stream-db", "aof-base":
+		case "redis-ver", "valkey-ver", "repl-stream-db", "aof-base", "ctime":
 			l.aux[name] = string(value)
+		case "keydb-subexpire-when":
+			if l.selection.has(l.lastDB, l.lastKey) {
+				l.tally.omit(memberDeadline, l.lastDB, l.lastKey)
+			}
 		}
 		return nil
+	}
+	if it.IsKey {
+		l.lastDB, l.lastKey = it.DB, append(l.lastKey[:0], it.Key...)
+	}
+	if it.IsKey && l.slots != nil {
+		l.slots[ring.Slot(it.Key)] = true
 	}
 	if !it.IsKey && !l.selection.isEverything() {
 		return nil
@@ -186,6 +210,7 @@ const (
 	highDatabase    = "key in a database above 15"
 	emptyCollection = "empty collection"
 	partOfKey       = "part of a key: "
+	memberDeadline  = partOfKey + "expiry time of a member (KeyDB's EXPIREMEMBER)"
 )
 
 // decodeDump turns the reply to DUMP into an item.

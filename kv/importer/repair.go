@@ -68,6 +68,9 @@ func (f *follower) record(c *command, now int64) {
 	if c.idempotent && !suspect {
 		f.tally.omit(partOfKey+"idempotency records of a stream (XADD IDMP)", c.db, c.args[1])
 	}
+	if c.is("expiremember", "expirememberat", "pexpirememberat") && len(c.args) > 1 {
+		f.tally.omit(memberDeadline, c.db, c.args[1])
+	}
 	f.deadlines.update(c, now)
 	switch {
 	case c.is("swapdb") && c.ops != nil:

@@ -44,6 +44,8 @@ type Report struct {
 	Started  bool       `json:"started"`
 	LeftOut  []Omission `json:"leftOut"`
 	Warnings []string   `json:"warnings"`
+	// Missing describes the data that the source's server seems to hold, but that the import could not read.
+	Missing []string `json:"missing,omitempty"`
 	// Scanned says that the keys were copied one by one, and not from a snapshot.
 	Scanned bool `json:"scanned,omitempty"`
 	// Masters has the addresses of the masters whose data the cluster holds. It is set only if the copy of them is exact.
@@ -170,6 +172,15 @@ func (t *tally) warn(warning string) {
 	t.update(func(r *Report) {
 		if !slices.Contains(r.Warnings, warning) {
 			r.Warnings = append(r.Warnings, warning)
+		}
+	})
+}
+
+// miss adds to [Report.Missing].
+func (t *tally) miss(evidence string) {
+	t.update(func(r *Report) {
+		if !slices.Contains(r.Missing, evidence) {
+			r.Missing = append(r.Missing, evidence)
 		}
 	})
 }

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -131,8 +132,10 @@ func (s *scanner) listDatabases(c *conn) (databases []int, err error) {
 	}
 	for databases = []int{0}; len(databases) < maxProbedDatabases; databases = append(databases, len(databases)) {
 		if _, err := c.do("SELECT", strconv.Itoa(len(databases))); isRefused(err) {
-			if strings.Contains(err.Error(), "NOPERM") {
-				s.im.tally.warn("The user may not run SELECT, so only database 0 was scanned.")
+			hasNoMore := bytes.HasPrefix(info.Text, []byte("# Keyspace")) || s.control.shard.slots != nil || isLastDatabase(err)
+			if !hasNoMore && s.im.options.Selection.hasDatabaseFrom(len(databases)) {
+				s.im.tally.miss(fmt.Sprintf("The source refused both INFO and SELECT %d, so that database and the later ones were not "+
+					"scanned. Allow these commands, or choose the databases with --db.", len(databases)))
 			}
 			break
 		} else if err != nil {
@@ -142,12 +145,18 @@ func (s *scanner) listDatabases(c *conn) (databases []int, err error) {
 	return databases, nil
 }
 
+// isLastDatabase reports whether the refusal of a SELECT means that the server has no such database.
+func isLastDatabase(refused error) bool {
+	text := refused.Error()
+	return !strings.Contains(text, "NOPERM") && !strings.Contains(text, "unknown command")
+}
+
 // listLibraries reads the function libraries.
 func (s *scanner) listLibraries(c *conn) error {
 	libraries, err := c.do("FUNCTION", "LIST", "WITHCODE")
 	if isRefused(err) {
 		if !strings.Contains(err.Error(), "unknown command") { // a server before Redis 7 has no functions
-			s.im.tally.warn("The source refused FUNCTION LIST, so any function libraries are missing.")
+			s.im.tally.miss("The source refused FUNCTION LIST, so any function libraries are missing. Allow that command with +function|list.")
 		}
 		return nil
 	}

@@ -36,6 +36,10 @@ func (s Selection) hasDatabase(db int) bool {
 	return len(s.Databases) == 0 || slices.Contains(s.Databases, db)
 }
 
+func (s Selection) hasDatabaseFrom(db int) bool {
+	return len(s.Databases) == 0 || slices.Max(s.Databases) >= db
+}
+
 func (s Selection) has(db int, key []byte) bool {
 	if !s.hasDatabase(db) {
 		return false

@@ -48,8 +48,9 @@ FILE is replaced only when the new backup is complete. If FILE is a directory, t
 gets a name with its time. If FILE is -, the backup goes to standard output. The users are
 saved as FILE.acl, and the cluster's settings as FILE.json.
 
---keep removes the oldest backups in a directory. It spares a backup that has more than twice
-the keys or bytes of every later one, as after a mistaken FLUSHALL, and prints a warning.
+--keep removes the oldest backups in a directory. A backup that has more than twice the keys
+or bytes of every later one, as after a mistaken FLUSHALL, is never removed or overwritten.
+If FILE is such a backup, it stays as FILE.kept-TIME, and the command prints a warning.
 
 The command needs memory for the largest partition, or only for the largest key if the cluster
 has one partition. Besides the file, it needs temporary disk space for up to twice the data.`,
@@ -98,6 +99,8 @@ type backupReport struct {
 	Settings   admin.SettingsStatus `json:"settings"`
 	Warnings   []string             `json:"warnings"`
 	Removed    []string             `json:"removed,omitempty"`
+	// UsersUnsaved says that the cluster may have users, which could not be read.
+	UsersUnsaved bool `json:"usersUnsaved,omitempty"`
 	// Position is the cut of a backup that was restored from an archive.
 	Position raft.Stamp `json:"position,omitempty,string"`
 
@@ -160,6 +163,7 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 	report.Settings.Partitions = result.Partitions
 	report.addStoredSettings(result)
 	users, known := readUsers(ctx, cluster, secret, report)
+	report.UsersUnsaved = !known && m.UsersVersion > 0
 	if err := f.save(ctx, target, report, began, users, known); err != nil {
 		return err
 	}
@@ -177,20 +181,27 @@ func (f *backupFlags) run(ctx context.Context, name string, out, errs io.Writer)
 
 // save gives the complete file its name, and writes the users and settings beside it.
 func (f *backupFlags) save(ctx context.Context, target *backupTarget, report *backupReport, began time.Time, users []byte, known bool) error {
-	if replaced := sizeOfBackup(report.File); target.real != "" && replaced.dwarfs(backupSize{report.Keys, report.Bytes}) {
-		report.warn("this backup has %s in %s, and replaces one with %s. To keep earlier backups, give a directory and --keep",
-			importer.Count(report.Keys, "key"), fileSize(report.Bytes), replaced)
-	}
 	if err := ctx.Err(); err != nil {
 		return err
+	}
+	prefix := cmp.Or(f.metadata, target.metadata(report.File))
+	if target.real != "" {
+		if err := keepIfLarger(target.real, prefix, report); err != nil {
+			return fmt.Errorf("cannot keep the earlier backup, which is much larger, so it was not replaced: %w", err)
+		}
 	}
 	if err := target.commit(ctx, report.File); err != nil {
 		return fmt.Errorf("cannot save the backup: %w", explainBackupSpace(err))
 	}
+	if target.real != "" {
+		if err := removeKeptBackups(target.real, report); err != nil {
+			report.warn("cannot remove old backups: %v", err)
+		}
+	}
 	report.Seconds = time.Since(began).Round(time.Millisecond).Seconds()
 	saved, _ := newAppSettings(report.Settings) // they come from a cluster, so they are valid
 	special := saved.missingFrom(appSettings{})
-	if prefix := cmp.Or(f.metadata, target.metadata(report.File)); prefix != "" {
+	if prefix != "" {
 		if err := saveMetadata(prefix, report, users, known); err != nil {
 			return &cli.ExitError{Code: cli.ExitFailure, Cause: fmt.Errorf("the data is saved in %s, but not the users and settings: %w", report.File, err)}
 		}

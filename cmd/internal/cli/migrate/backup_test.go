@@ -246,11 +246,20 @@ func TestBackup(t *testing.T) {
 			t.Errorf("the warning is %q", errs)
 		}
 		mustHoldKeys(t, read(good))
-		if _, errs := backUp(t, cli.ExitOK, fixed); !strings.Contains(errs, "replaces one with 2 keys") {
-			t.Errorf("the warning is %q", errs)
+		for range 2 {
+			_, errs := backUp(t, cli.ExitOK, fixed)
+			kept, _ := filepath.Glob(fixed + ".kept-*Z")
+			if len(kept) != 1 || !strings.Contains(errs, kept[0]+" has 2 keys") {
+				t.Fatalf("the files %q are kept, and the warning is %q", kept, errs)
+			}
+			mustHoldKeys(t, read(kept[0]))
 		}
 		if err := c.MSet(ctx, "a", "first", "b", "second").Err(); err != nil {
 			t.Fatal(err)
+		}
+		backUp(t, cli.ExitOK, fixed)
+		if kept, _ := filepath.Glob(fixed + ".kept-*"); len(kept) > 0 {
+			t.Errorf("the files %q stay although the data is back", kept)
 		}
 	})
 

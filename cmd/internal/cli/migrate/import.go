@@ -22,14 +22,15 @@ import (
 	"github.com/understudy-kv/understudy/kv/server/status"
 )
 
-// exitLeftOut is the exit code of an import that has succeeded except for data that the cluster cannot hold, has evicted,
-// or cannot write atomically with --keep-existing.
+// exitLeftOut is the exit code of an import that has succeeded except for data that is missing from its source, or that the cluster
+// cannot hold, has evicted, or cannot write atomically with --keep-existing.
 const exitLeftOut = 3
 
 type importFlags struct {
 	cli.ClientFlags
 	check, replace, once, scan, json bool
 	keepExisting, withMetadata       bool
+	allowIncomplete                  bool
 	users, settings                  string
 	databases, patterns              []string
 	passwordFile, ca, cert, key      string // the credentials for the source
@@ -55,6 +56,10 @@ or every master of its Redis Cluster, and then follows its writes. To switch ove
 writers, wait until the lag is 0, press Ctrl-C, and start the clients on the new address.
 If the server refuses replication, its keys are scanned once instead.
 
+The users and settings beside a backup, in FILE.acl and FILE.json, are restored too if the
+cluster has no users. Settings that were changed in the cluster stay. --with-metadata=false
+imports only the keys, and so do --keep-existing, --db and --match.
+
 --db and --match import only some keys, and no libraries. The cluster may then hold other
 keys, which stay unchanged. --users and --settings also work without a FILE or URL.
 
@@ -64,12 +69,13 @@ transaction is skipped and named.
 
 The exit code is 0 only if the cluster holds what the files or the source's current master
 hold, apart from keys that were kept. It is 3 if something was left out because it is
-unsupported or too large, or if imported keys may have been evicted. It is 130 if the import
-was interrupted before it was complete, and 1 if it failed or writes may be missing.`,
+unsupported or too large, if the source seems to lack data, or if imported keys may have been
+evicted. --allow-incomplete accepts that. It is 130 if the import was interrupted before it
+was complete, and 1 if it failed or writes may be missing.`,
 		Example: `  understudy import --check dump.rdb     # count the keys and estimate their memory
   understudy import dump.rdb --addr 10.0.0.1:7100
   understudy import shard1.rdb shard2.rdb shard3.rdb
-  understudy import backup.rdb --with-metadata   # also its users and settings
+  understudy import backup.rdb                   # with its users and settings
   understudy import backup.rdb --db 2 --match 'cart:*' --replace
   understudy import backup.rdb --keep-existing
   understudy import --users users.acl
@@ -88,9 +94,11 @@ was interrupted before it was complete, and 1 if it failed or writes may be miss
 	flags.BoolVar(&f.keepExisting, "keep-existing", false, "allow a cluster that is in use; write only the keys that it lacks, each atomically")
 	flags.Var(cli.List(&f.databases), "db", "comma-separated `numbers` of the databases to import (default: all)")
 	flags.StringArrayVar(&f.patterns, "match", nil, "glob-style `pattern` of the keys to import, as for SCAN; may be repeated (default: all keys)")
-	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace after the keys, such as FILE.acl of a backup")
+	flags.StringVar(&f.users, "users", "", "ACL file whose users to create or replace before the keys, such as FILE.acl of a backup")
 	flags.StringVar(&f.settings, "settings", "", "FILE.json of a backup, whose settings and prefix rules to restore after the keys")
-	flags.BoolVar(&f.withMetadata, "with-metadata", false, "also restore a backup's users from FILE.acl and its settings from FILE.json, where those files exist")
+	flags.BoolVar(&f.withMetadata, "with-metadata", false, "replace the cluster's users and settings by a backup's FILE.acl and FILE.json; "+
+		"=false ignores those files (default: restore them into a cluster without users, and keep its changed settings)")
+	flags.BoolVar(&f.allowIncomplete, "allow-incomplete", false, "exit with code 0 instead of 3 if data was left out or seems to be missing")
 	flags.BoolVar(&f.json, "json", false, "print the result as JSON, and progress as JSON lines on standard error")
 	flags.BoolVar(&f.once, "once", false, "with a URL, exit after catching up instead of following until interrupted")
 	flags.BoolVar(&f.scan, "scan", false, "with a URL, use SCAN and DUMP instead of replication")
@@ -109,15 +117,12 @@ func (f *importFlags) run(cmd *cobra.Command, sources []string) error {
 	if err := f.checkCombination(sources); err != nil {
 		return cli.UsageWithHelp(cmd, err)
 	}
-	if f.withMetadata {
-		f.findMetadata(cmd, sources[0])
-	}
 	selection, err := f.selection(cmd)
 	if err != nil {
 		return cli.Usage(err)
 	}
-	users, err := f.readUsers()
-	if err != nil {
+	plan := importPlan{selection: selection, sources: sources, metadata: f.findMetadata(cmd, sources)}
+	if err := f.readMetadata(&plan); err != nil {
 		return cli.Usage(err)
 	}
 	job, closeSources, err := f.open(ctx, cmd, sources)
@@ -127,12 +132,7 @@ func (f *importFlags) run(cmd *cobra.Command, sources []string) error {
 	} else if err != nil {
 		return cli.Usage(err)
 	}
-	plan := importPlan{job: job, selection: selection, users: users, sources: sources}
-	if f.settings != "" {
-		if plan.settings, err = readSavedSettings(f.settings); err != nil {
-			return cli.Usage(fmt.Errorf("--settings %s: %w", f.settings, err))
-		}
-	}
+	plan.job = job
 	if f.check {
 		return f.work(ctx, cmd, nil, plan)
 	}
@@ -146,9 +146,11 @@ type importPlan struct {
 	users     []directory.User
 	settings  appSettings
 	sources   []string
+	metadata  metadataMode
 }
 
-// work imports the keys and then the users and settings, and prints the result. The client is nil for a check.
+// work imports the users, the keys and the settings, and prints the result. In that order, no key is ever unprotected, and none is
+// evicted early. The client is nil for a check.
 func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Client, plan importPlan) error {
 	progress := newImportProgress(cmd.ErrOrStderr(), f.json)
 	options := importer.Options{
@@ -159,12 +161,19 @@ func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Cl
 	if c != nil {
 		options.Cluster = c
 	}
+	result := importResult{Check: f.check, usersOnly: len(plan.sources) == 0, selective: f.isSelective()}
+	var err error
 	if c != nil && (len(plan.sources) > 0 || f.settings != "") {
-		var err error
 		if current, err = readClusterSettings(ctx, c); err != nil {
-			nothing, _ := importNoKeys(ctx, nil)
-			return f.finish(cmd.OutOrStdout(), importResult{Report: nothing}, f.withOutcome(nothing, fmt.Errorf("cannot read the cluster's settings: %w", err)))
+			err = fmt.Errorf("cannot read the cluster's settings: %w", err)
 		}
+	}
+	if err == nil {
+		err = f.fitMetadata(ctx, c, &plan, current, &result)
+	}
+	if err != nil {
+		result.Report, _ = importNoKeys(ctx, nil)
+		return f.finish(cmd.OutOrStdout(), result, f.withOutcome(result, err))
 	}
 	if c != nil && (current.eviction.Policy != eviction.None || plan.settings.eviction.Policy != eviction.None) {
 		before = status.Observe(ctx, c)
@@ -172,19 +181,20 @@ func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Cl
 			return current.eviction.Covers(db, key, hasTTL) || plan.settings.eviction.Covers(db, key, hasTTL)
 		}
 	}
-	im := importer.New(options)
+	var im *importer.Importer
+	options.BeforeKeys = func() error { return f.importUsers(context.WithoutCancel(ctx), im, c, plan.users, &result) }
+	im = importer.New(options)
 	began := time.Now()
 	stop := progress.watch(ctx, cmd.Context(), im, f.once)
 	report, err := plan.job(ctx, im)
 	stop()
-	result := importResult{Report: report, Check: f.check, usersOnly: len(plan.sources) == 0, selective: f.isSelective()}
-	hungUp := ctx.Err() != nil && cmd.Context().Err() == nil
-	err = f.withOutcome(report, cmp.Or(err, f.checkFollowed(report, hungUp)))
-	if err == nil && f.users != "" {
-		err = f.importUsers(context.WithoutCancel(ctx), im, c, plan.users, &result)
-	} else if errors.Is(err, importer.ErrUnconfirmedMaster) && f.users != "" {
-		result.Warnings = append(result.Warnings, "The users were not imported. Before clients switch over, run 'understudy import --users "+f.users+"'.")
+	if err == nil && (c == nil || result.usersOnly) { // no key was to be written
+		err = options.BeforeKeys()
 	}
+	report.Warnings = append(report.Warnings, result.Warnings...)
+	result.Report = report
+	hungUp := ctx.Err() != nil && cmd.Context().Err() == nil
+	err = f.withOutcome(result, cmp.Or(err, f.checkFollowed(report, hungUp)))
 	if err == nil {
 		err = f.importSettings(context.WithoutCancel(ctx), c, plan, current, &result)
 	} else if f.settings != "" && report.Started {
@@ -199,15 +209,16 @@ func (f *importFlags) work(ctx context.Context, cmd *cobra.Command, c *client.Cl
 
 // importUsers writes users, unless the client is nil, and notes them in the result.
 func (f *importFlags) importUsers(ctx context.Context, im *importer.Importer, c *client.Client, users []directory.User, result *importResult) error {
+	if f.users == "" {
+		return nil
+	}
 	if len(users) == 0 {
 		result.Warnings = append(result.Warnings, f.users+" contains no users.")
 		return nil
 	}
 	if c != nil {
-		if err := im.SetUsers(ctx, users); err != nil && result.usersOnly {
+		if err := im.SetUsers(ctx, users); err != nil {
 			return fmt.Errorf("the users were not imported: %w", err)
-		} else if err != nil {
-			return fmt.Errorf("the keys were imported, but the users were not: %w\nTo import only the users, give --users without a source", err)
 		}
 		if importer.LacksDefaultPassword(users) && !hasOwnPassword(ctx, c) {
 			result.Warnings = append(result.Warnings, "No client can log in as the user default, because neither the users file nor this "+
@@ -216,7 +227,10 @@ func (f *importFlags) importUsers(ctx context.Context, im *importer.Importer, c 
 		}
 	}
 	result.Users = len(users)
-	return nil
+	if c == nil {
+		return nil
+	}
+	return awaitUsers(ctx, c, f.Timeout)
 }
 
 // hasOwnPassword reports whether the client's first node has a password for the default user. It returns true if the
@@ -308,7 +322,7 @@ func (f *importFlags) checkFollowed(r importer.Report, hungUp bool) error {
 }
 
 // withOutcome extends an error with what was written before it, and with advice on how to continue.
-func (f *importFlags) withOutcome(r importer.Report, err error) error {
+func (f *importFlags) withOutcome(r importResult, err error) error {
 	_, refused := errors.AsType[*importer.NotEmptyError](err)
 	undo := "run FLUSHALL on the cluster"
 	if f.isSelective() {
@@ -317,6 +331,8 @@ func (f *importFlags) withOutcome(r importer.Report, err error) error {
 	switch {
 	case err == nil || f.check || refused:
 		return err
+	case !r.Started && r.Users > 0:
+		return fmt.Errorf("%w\nThe users were imported, but no key was written", err)
 	case !r.Started:
 		return fmt.Errorf("%w\nNothing was written", err)
 	case r.KeepExisting != nil:
@@ -349,7 +365,7 @@ func withKeepOutcome(o importer.Outcomes, err error) error {
 // finish prints the result, and returns the error that sets the exit code.
 func (f *importFlags) finish(out io.Writer, result importResult, failure error) error {
 	var err error
-	result.Complete = failure == nil && len(result.LeftOut) == 0 && result.tooLarge() == 0 && result.Evicted == 0
+	result.Complete = failure == nil && len(result.LeftOut)+len(result.Missing) == 0 && result.tooLarge() == 0 && result.Evicted == 0
 	if failure != nil {
 		result.Error = failure.Error()
 	}
@@ -364,8 +380,8 @@ func (f *importFlags) finish(out io.Writer, result importResult, failure error) 
 	switch {
 	case errors.Is(failure, importer.ErrInterrupted):
 		return &cli.ExitError{Code: cli.ExitInterrupted, Cause: failure}
-	case failure == nil && err == nil && !result.Complete:
-		return &cli.ExitError{Code: exitLeftOut}
+	case failure == nil && err == nil && !result.Complete && !f.allowIncomplete:
+		return &cli.ExitError{Code: exitLeftOut, Cause: errors.New("the import is incomplete; to accept that, add --allow-incomplete")}
 	}
 	return cmp.Or(failure, err)
 }

@@ -1,6 +1,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,6 +31,7 @@ type appSettings struct {
 	clusterMap    ring.Map          // only of a cluster
 	autoRules     *bool             // nil if the backup has no such setting
 	redelivery    *store.Redelivery // likewise
+	hadUsers      bool              // only of a backup
 	// hasStored is false for the backup of an earlier release, which lacks the other fields.
 	hasStored     bool
 	eviction      eviction.Setting
@@ -74,11 +76,17 @@ func readSavedSettings(path string) (appSettings, error) {
 		return appSettings{}, err
 	}
 	defer file.Close()
-	var report struct{ Settings *admin.SettingsStatus }
+	var report struct {
+		Settings     *admin.SettingsStatus
+		Users        int
+		UsersUnsaved bool
+	}
 	if json.NewDecoder(io.LimitReader(file, mostBytes)).Decode(&report) != nil || report.Settings == nil {
 		return appSettings{}, errors.New("this is not the FILE.json of a backup")
 	}
-	return newAppSettings(*report.Settings)
+	s, err := newAppSettings(*report.Settings)
+	s.hadUsers = report.Users > 0 || report.UsersUnsaved
+	return s, err
 }
 
 // readClusterSettings returns the present settings of a cluster.
@@ -153,7 +161,29 @@ func (s appSettings) missingFrom(cluster appSettings) string {
 	return strings.Join(list, "; ")
 }
 
-// apply changes the settings of a cluster that differ. It is safe to repeat.
+// withoutChanged returns s without the settings that a cluster has changed from their defaults.
+func (s appSettings) withoutChanged(cluster appSettings) appSettings {
+	if !slices.Equal(cluster.sentinelNames, ring.Settings{}.MasterNames()) {
+		s.sentinelNames = nil
+	}
+	if !reflect.DeepEqual(cluster.eviction, eviction.Setting{}) {
+		s.eviction = cluster.eviction
+	}
+	if !reflect.DeepEqual(cluster.redelivery, new(store.Redelivery)) {
+		s.redelivery = nil
+	}
+	s.notifications = cmp.Or(cluster.notifications, s.notifications)
+	m := cluster.clusterMap
+	if len(m.Bans) > 0 || m.Rules.Without(func(r ring.Rule) bool { return r.Automatic }).Len() > 0 {
+		s.rules = nil
+	}
+	if !m.AutoRules {
+		s.autoRules = nil
+	}
+	return s
+}
+
+// apply changes the settings of a cluster that differ, and the eviction policy last. It is safe to repeat.
 func (s appSettings) apply(ctx context.Context, c *client.Client, current appSettings) error {
 	if len(s.sentinelNames) > 0 && !slices.Equal(s.sentinelNames, current.sentinelNames) {
 		m, err := c.Admin(ctx, directory.Command{Kind: directory.Configure, Settings: ring.Settings{SentinelNames: strings.Join(s.sentinelNames, ",")}})
@@ -167,11 +197,6 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 	if s.hasStored && s.notifications != current.notifications {
 		if _, err := runSettingOp(ctx, c, store.SetNotificationsOp(s.notifications), router.Everywhere); err != nil {
 			return fmt.Errorf("notify-keyspace-events: %w", err)
-		}
-	}
-	if s.hasStored && !reflect.DeepEqual(s.eviction, current.eviction) {
-		if _, err := runSettingOp(ctx, c, store.SetEvictionOp(s.eviction, eviction.AllParts), router.Everywhere); err != nil {
-			return fmt.Errorf("the eviction policy: %w", err)
 		}
 	}
 	if s.redelivery != nil && !reflect.DeepEqual(s.redelivery, current.redelivery) {
@@ -189,21 +214,20 @@ func (s appSettings) apply(ctx context.Context, c *client.Client, current appSet
 			return fmt.Errorf("automatic rules: %w", err)
 		}
 	}
+	if s.hasStored && !reflect.DeepEqual(s.eviction, current.eviction) {
+		if _, err := runSettingOp(ctx, c, store.SetEvictionOp(s.eviction, eviction.AllParts), router.Everywhere); err != nil {
+			return fmt.Errorf("the eviction policy: %w", err)
+		}
+	}
 	_, err := readClusterSettings(ctx, c) // waits until partition 0, whose status shows the settings, has applied them
 	return err
 }
 
-// importSettings applies --settings, unless the client is nil. Without that flag, it warns of the settings that were saved
-// beside a source and that the cluster lacks.
+// importSettings applies the settings of a plan, unless the client is nil. It warns of the settings that were saved beside a source
+// and that the cluster still lacks.
 func (f *importFlags) importSettings(ctx context.Context, c *client.Client, plan importPlan, current appSettings, result *importResult) error {
 	if f.settings == "" {
-		for _, source := range plan.sources {
-			path := metadataFile(source, ".json")
-			if saved, err := readSavedSettings(path); err == nil && saved.missingFrom(current) != "" {
-				result.Warnings = append(result.Warnings, fmt.Sprintf("These settings of the backup are not imported: %s. "+
-					"To set them, run 'understudy import --settings %s'.", saved.missingFrom(current), path))
-			}
-		}
+		warnOfSettings(plan.sources, current, result)
 		return nil
 	}
 	if !plan.settings.hasStored {
@@ -217,5 +241,22 @@ func (f *importFlags) importSettings(ctx context.Context, c *client.Client, plan
 		return fmt.Errorf("everything but the settings was imported: %w\nTo import only the settings, give --settings without a source", err)
 	}
 	result.Settings = true
-	return nil
+	if plan.metadata != unsetMetadata {
+		return nil
+	}
+	current, err := readClusterSettings(ctx, c)
+	if err == nil {
+		warnOfSettings(plan.sources, current, result)
+	}
+	return err
+}
+
+func warnOfSettings(sources []string, current appSettings, result *importResult) {
+	for _, source := range sources {
+		path := metadataFile(source, ".json")
+		if saved, err := readSavedSettings(path); err == nil && saved.missingFrom(current) != "" {
+			result.Warnings = append(result.Warnings, fmt.Sprintf("These settings of the backup are not imported: %s. "+
+				"To set them, run 'understudy import --settings %s'.", saved.missingFrom(current), path))
+		}
+	}
 }

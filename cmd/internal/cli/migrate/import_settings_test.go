@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/understudy-kv/understudy/cmd/internal/cli"
@@ -56,14 +57,57 @@ func TestSettingsAreRestored(t *testing.T) {
 	const lacking = `Sentinel names one,two; eviction policy allkeys-lru for keys with the prefix "cache:" in all databases; ` +
 		`redelivery for keys with the prefix "queue:" in database 2; notify-keyspace-events xE`
 	target := startNode(t, server.LocalConfig{})
-	expectOutput(t, target, "import "+backup, cli.ExitOK, lacking)
-	expectOutput(t, target, "import --replace "+c.restored, cli.ExitOK, lacking)
+	expectOutput(t, target, "import --with-metadata=false "+backup, cli.ExitOK, lacking)
+	expectOutput(t, target, "import --replace --db 0 "+c.restored, cli.ExitOK, lacking)
 	expectOutput(t, target, "import --settings "+c.restored+".json", cli.ExitOK, "Imported the settings.")
 	expectOutput(t, target, "settings", cli.ExitOK, "one,two", "allkeys-lru", `"cache:"`, `"queue:"`)
 	expectOutput(t, target, "import --replace --json "+backup, cli.ExitOK, `"warnings":[]`)
+
+	plain, changed := startNode(t, server.LocalConfig{}), startNode(t, server.LocalConfig{})
+	expectOutput(t, plain, "import --json "+backup, cli.ExitOK, `"warnings":[]`, `"settings":true`)
+	expectOutput(t, plain, "settings", cli.ExitOK, "one,two", "allkeys-lru", `"cache:"`, `"queue:"`)
+	expectOutput(t, changed, "settings --sentinel-names own", cli.ExitOK, "own")
+	expectOutput(t, changed, "settings --eviction-policy volatile-ttl", cli.ExitOK, "volatile-ttl")
+	expectOutput(t, changed, "import "+backup, cli.ExitOK, "not imported: Sentinel names one,two; eviction policy allkeys-lru")
+	expectOutput(t, changed, "settings", cli.ExitOK, "own", "volatile-ttl", `"queue:"`)
 }
 
-func TestMetadataIsRestoredOnlyOnRequest(t *testing.T) {
+func TestPlainRestoreProtectsTheKeys(t *testing.T) {
+	t.Parallel()
+	c, backup := startArchivedCluster(t, 1), filepath.Join(t.TempDir(), "backup.rdb")
+	c.do("SET", "card", "4111")
+	c.do("ACL", "SETUSER", "app", "on", ">a-long-password", "~*", "+get")
+	expectOutput(t, c.address, "settings --sentinel-names saved", cli.ExitOK, "saved")
+	expectOutput(t, c.address, "backup "+backup, cli.ExitOK, backup+".acl")
+
+	// The users precede the keys, so even a restore that fails at a key has them, and repeating it adds the settings.
+	interrupted, content := startNode(t, server.LocalConfig{}), "REDIS0009\x00\x01a\x01b"
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	go os.WriteFile(pipe, []byte(content), 0o600)
+	expectOutput(t, interrupted, "import --json --users "+backup+".acl "+pipe, cli.ExitFailure, `"users":1`, "ends too early")
+	expectOutput(t, interrupted, "import --replace "+backup, cli.ExitOK, "1 user", "Imported the settings.")
+
+	expectOutput(t, startNode(t, server.LocalConfig{}), "import "+backup, cli.ExitOK, "1 user", "Imported the settings.")
+
+	own := startNode(t, server.LocalConfig{})
+	clitest.WriteLines(t, backup+".own", "user app on >another-password ~* +get")
+	expectOutput(t, own, "import --users "+backup+".own", cli.ExitOK, "1 user")
+	expectOutput(t, own, "import --json "+backup, cli.ExitOK, `"users":0`, "has its own users", "not imported: Sentinel names saved")
+
+	if err := os.Remove(backup + ".acl"); err != nil {
+		t.Fatal(err)
+	}
+	target := startNode(t, server.LocalConfig{})
+	expectOutput(t, target, "import "+backup, cli.ExitFailure, ".acl is missing", "Nothing was written")
+	clitest.WriteLines(t, backup+".json", "{")
+	expectOutput(t, target, "import "+backup, cli.ExitUsage, "--with-metadata=false")
+	expectOutput(t, target, "import --with-metadata=false --json "+backup, cli.ExitOK, `"users":0`)
+}
+
+func TestMetadataIsRestoredOnRequest(t *testing.T) {
 	t.Parallel()
 	source, target, backup := startNode(t, server.LocalConfig{}), startNode(t, server.LocalConfig{}), filepath.Join(t.TempDir(), "backup.rdb")
 	restore := "import --with-metadata " + backup
@@ -73,8 +117,8 @@ func TestMetadataIsRestoredOnlyOnRequest(t *testing.T) {
 	expectOutput(t, target, "settings", cli.ExitOK, "saved")
 
 	clitest.WriteLines(t, backup+".acl", "user app on nopass ~* +get")
-	if out := expectOutput(t, target, "import --json "+backup, cli.ExitOK, `"complete":true`); strings.Contains(out, `"users":1`) {
-		t.Errorf("a plain import has imported users: %s", out)
+	if out := expectOutput(t, target, "import --json --keep-existing "+backup, cli.ExitOK, `"complete":true`); strings.Contains(out, `"users":1`) {
+		t.Errorf("--keep-existing has imported users: %s", out)
 	}
 	expectOutput(t, target, restore+" --json", cli.ExitOK, `"users":1`)
 	if err := errors.Join(os.Remove(backup+".json"), os.Rename(backup, backup+".gz")); err != nil {

@@ -11,11 +11,9 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/understudy-kv/understudy/cmd/internal/cli"
 	"github.com/understudy-kv/understudy/cmd/internal/terminal"
 	"github.com/understudy-kv/understudy/kv/directory"
 	"github.com/understudy-kv/understudy/kv/importer"
@@ -73,24 +71,6 @@ func explainMissingFile(name string, err error) error {
 		return errors.New("there is no such file; to copy a running Redis, put redis:// before its address")
 	}
 	return err
-}
-
-// findMetadata sets --users and --settings to the files beside a backup.
-func (f *importFlags) findMetadata(cmd *cobra.Command, backup string) {
-	f.users, f.settings = metadataFile(backup, ".acl"), metadataFile(backup, ".json")
-	if f.settings == "" { // only a cluster with users has the other file
-		cli.Warn(cmd, "the backup has no .json file beside it, so no settings are restored")
-	}
-}
-
-// metadataFile returns the path of a file beside a backup that may since have been compressed, or "" if there is none.
-func metadataFile(backup, extension string) string {
-	for _, name := range []string{backup, strings.TrimSuffix(backup, ".gz")} {
-		if _, err := os.Lstat(name + extension); !errors.Is(err, os.ErrNotExist) {
-			return name + extension
-		}
-	}
-	return ""
 }
 
 func (f *importFlags) readUsers() ([]directory.User, error) {

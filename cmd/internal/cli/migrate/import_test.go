@@ -24,7 +24,13 @@ func TestImportCommand(t *testing.T) {
 	defer nodes.Shutdown(context.Background())
 	dir, addr := t.TempDir(), "--addr="+nodes.Addrs()[0]
 	const key, end = "\x00\x01a\x01b", "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
+	if err := os.Mkdir(filepath.Join(dir, "redis"), 0o700); err != nil {
+		t.Fatal(err)
+	}
 	for name, content := range map[string]string{
+		"redis/dump.rdb":       "REDIS0009\xfa\x09redis-ver\x017\xfa\x05ctime\x011" + key + end,
+		"redis/appendonly.aof": "*1\r\n$8\r\nFLUSHALL\r\n",
+
 		"good":     "REDIS0009" + key + end,
 		"good.acl": "user alice on nopass ~* +@read\n",
 		"partial":  "REDIS0009" + key + "\xfe\x11\x00\x02c\x1b\x01d" + end,
@@ -43,7 +49,11 @@ func TestImportCommand(t *testing.T) {
 		want string
 	}{
 		{"import DIR/cut", cli.ExitFailure, "at offset 14: the data ends too early\nNothing was written"},
-		{"import --check DIR/good", cli.ExitOK, "add --users " + dir + "/good.acl"},
+		{"import --check DIR/good", cli.ExitOK, "would write 1 key and 1 user"},
+		{"import --check DIR/good --with-metadata=false", cli.ExitOK, "add --users " + dir + "/good.acl"},
+		{"import --check DIR/partial --allow-incomplete", cli.ExitOK, "It would leave out 1 item"},
+		{"import --check DIR/redis/dump.rdb", exitLeftOut, "appendonly.aof is newer than"},
+		{"import --check DIR/redis/dump.rdb --json --allow-incomplete", cli.ExitOK, `"complete":false`},
 		{"import --check DIR/partial", exitLeftOut, `"c\x1b" in database 17`},
 		{"restore DIR/good --users DIR/good.acl", cli.ExitOK, "Imported 1 key and 1 user in"},
 		{"import DIR/good", cli.ExitFailure, "already holds 1 key; add --replace"},
@@ -107,7 +117,7 @@ func TestKeepExistingReportsWhatIsMissing(t *testing.T) {
 		}
 	}
 	for want, failure := range map[string]error{"run the same command again": importer.ErrInterrupted, "Check those keys": importer.ErrBadFile} {
-		text := new(importFlags).withOutcome(report, failure).Error()
+		text := new(importFlags).withOutcome(importResult{Report: report}, failure).Error()
 		if !strings.Contains(text, want) || strings.Contains(text, "FLUSHALL") || strings.Contains(text, "--replace") {
 			t.Errorf("after %v, the advice is %q", failure, text)
 		}
@@ -133,7 +143,7 @@ func TestImportNamesTheMaster(t *testing.T) {
 	var f importFlags
 	for _, failure := range []error{nil, importer.ErrUnconfirmedMaster} {
 		var out strings.Builder
-		err := f.finish(&out, importResult{Report: report}, f.withOutcome(report, failure))
+		err := f.finish(&out, importResult{Report: report}, f.withOutcome(importResult{Report: report}, failure))
 		if !strings.Contains(out.String(), "from the master 10.0.0.9:6379") || strings.Contains(out.String(), "Everything") != (failure == nil) {
 			t.Errorf("after %v, the output is %q", failure, &out)
 		}

@@ -26,7 +26,7 @@ type importResult struct {
 	Settings bool `json:"settings,omitempty"`
 	// Evicted counts the keys that the cluster has evicted meanwhile, if imported keys may be among them.
 	Evicted int64 `json:"evicted,omitempty"`
-	// Complete is true if nothing has failed, and nothing was left out or evicted.
+	// Complete is true if nothing has failed, and nothing is missing, left out or evicted.
 	Complete bool   `json:"complete"`
 	Error    string `json:"error,omitempty"`
 	// Advice says what to do about keys that are too large for --keep-existing.
@@ -57,6 +57,9 @@ func (r importResult) print(out io.Writer) error {
 		if o.Count > shownNames {
 			fmt.Fprintf(&b, "  and %s more; --json names up to 1,000\n", importer.Digits(o.Count-shownNames))
 		}
+	}
+	for _, evidence := range r.Missing {
+		fmt.Fprintf(&b, "Missing: %s\n", evidence)
 	}
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(&b, "Warning: %s\n", warning)
@@ -105,7 +108,7 @@ func (r importResult) print(out io.Writer) error {
 		fmt.Fprintf(&b, "The data is from the masters %s. Writes to any other server are not included.\n", strings.Join(r.Masters, ", "))
 	}
 	switch {
-	case r.Followed == nil || r.Error != "" || r.Evicted > 0:
+	case r.Followed == nil || r.Error != "" || r.Evicted > 0 || len(r.Missing) > 0:
 	case leftOut == 0 && r.selective:
 		b.WriteString("The selected keys were copied, and received no further writes. Their clients can switch over.\n")
 	case leftOut == 0:
@@ -160,8 +163,7 @@ func printNames(out io.Writer, names []string, count int64) {
 }
 
 const tooLargeAdvice = "Raise --memory-budget on all nodes, which helps up to 8 GiB, and run the same command again. " +
-	"Or stop the clients that use such a key, and import it with --db N --match KEY --replace. " +
-	"That writes the key in pieces and overwrites any newer value."
+	"Or import such a key with --db N --match KEY --replace. That overwrites any newer value."
 
 // printEviction reports a source that evicts keys. Its applications may rely on that to stay below the memory limit.
 func (r importResult) printEviction(out io.Writer) {
