@@ -13,11 +13,6 @@ import (
 	"time"
 )
 
-const (
-	directoryMode = 0o750
-	fileMode      = 0o640
-)
-
 // logsDirectory is the subdirectory of a data directory that holds the logs.
 const logsDirectory = "logs"
 
@@ -55,6 +50,7 @@ func openDirectory(v Volume, path string, id Identity, segmentBytes int) (*Direc
 	if err != nil {
 		return nil, err
 	}
+	restrictModes(path)
 	reserve := openReserve(path)
 	registry, err := openIdentity(reservedVolume{v, reserve, forStart}, path, id)
 	if err != nil {
