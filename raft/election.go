@@ -69,7 +69,7 @@ func (r *Replica) campaign(forced bool) {
 	r.noteIf(forced, forcedVote)
 	r.noteIf(!r.configuration().Votes(r.config.ID), removedReplicaCampaigns)
 	r.setVote(Vote{Term: r.vote.Term + 1, For: r.config.ID})
-	r.become(&candidate{votes: map[ID]bool{}, clocks: map[ID]clockReadings{}, until: r.now + r.electionTimeout()})
+	r.become(&candidate{votes: map[ID]bool{}, clocks: map[ID]clockReadings{}, since: r.now, until: r.now + r.electionTimeout()})
 	r.requestVotes(Message{Kind: RequestVote, Term: r.vote.Term, Forced: forced})
 }
 
@@ -97,9 +97,7 @@ func (r *Replica) receiveGrantVote(m Message) {
 		return // the election is over
 	}
 	c.votes[m.From] = true
-	if m.Clock != 0 {
-		c.clocks[m.From] = r.readingsOf(&m)
-	}
+	c.clocks[m.From] = r.readingsOf(&m, c.since)
 	r.countVotes(c)
 }
 
@@ -124,10 +122,12 @@ func (r *Replica) countVotes(c *candidate) {
 // of its voters disagree. It sets every replica's [Clock] to the time that a majority has reached. Without the remaining
 // votes, one clock that is far behind would decide that time. The stamps would jump a minute later, and end all sessions.
 func (r *Replica) needsMoreClocks(c *candidate, voted func(ID) bool) bool {
+	const farOff = time.Minute
 	isMissing := func(id ID) bool { return !voted(id) }
 	disagrees := func(id ID) bool {
 		readings, known := c.clocks[id]
-		return known && !agree(readings.clockOffset, clockOffset(r.wallClock, r.now))
+		known = known && readings.clockOffset != unknownOffset
+		return known && (readings.clockOffset-clockOffset(r.wallClock, r.now)).Abs() >= farOff
 	}
 	voters := r.configuration().Voters
 	return r.log.last() == 0 && slices.ContainsFunc(voters, isMissing) && slices.ContainsFunc(voters, disagrees)
@@ -153,6 +153,7 @@ func (r *Replica) becomeLeader(clocks map[ID]clockReadings) {
 	r.become(l)
 	r.updateClock(l)
 	r.wallClock = r.clock.SetByGroup(r.now, r.clockOffset())
+	r.adoptTime(l)
 	r.appendOwn(l, NoOp, Proposal{After: r.log.stamp(r.log.last()) + TermStampGap})
 	r.sendHeartbeats(l)
 }

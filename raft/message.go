@@ -139,7 +139,8 @@ type Message struct {
 	// Clock is the group's time in a Heartbeat, and the sender's [Clock] reading in GrantVote and AcceptHeartbeat. Zero
 	// means that it is not reported.
 	Clock Stamp
-	// MachineClock, in GrantVote and AcceptHeartbeat, is the sender's unfiltered wall clock time.
+	// MachineClock, in GrantVote and AcceptHeartbeat, is the sender's unfiltered wall clock time. In a Heartbeat, it is the
+	// leader's [Replica.TimeOfDay].
 	MachineClock Stamp
 	// LeaseTime, in a Heartbeat, is how long the leader relies on the receiver's vote lease. It is constant within a
 	// term. A value that is not positive means the whole election timeout.

@@ -212,6 +212,8 @@ type Input struct {
 	// WithTime, if not nil, builds the entry's data from a proposal's data. It lets a command record the
 	// [Replica.TimeOfDay] at which it was appended, since the entry's stamp may be far ahead of that time.
 	WithTime func(data []byte, stamp, now Stamp) []byte
+	// Due is the earliest time that changes the caller's state if an entry records it, such as the next expiry, or zero.
+	Due Stamp
 	// Busy means that the caller cannot accept committed entries in this step.
 	Busy bool
 	// NoOp asks a leader to append an empty entry, so that the caller can capture a state that is newer than the latest
@@ -347,9 +349,12 @@ type Replica struct {
 	clock         Clock
 	wallClock     Stamp         // the Clock's reading in this step
 	machineOffset time.Duration // Input.Wall minus Input.Now
-	role          role
-	vote          Vote
-	log           log
+	// majorityOffset is the majority's wall clock time minus Input.Now, or unknownOffset. A follower has it from its leader.
+	majorityOffset time.Duration
+
+	role role
+	vote Vote
+	log  log
 	// snapshot is the newest snapshot that was captured or installed. The log may retain older entries for slow
 	// followers.
 	snapshot  Snapshot
@@ -394,7 +399,7 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 	if err := c.Validate(); err != nil {
 		panic("raft: invalid Config: " + err.Error())
 	}
-	r := &Replica{config: c, rand: rand, now: now, vote: restoredVote(s), floor: s.Floor}
+	r := &Replica{config: c, rand: rand, now: now, vote: restoredVote(s), floor: s.Floor, majorityOffset: unknownOffset}
 
 	assert(s.Snapshot.Index > 0 || s.Snapshot.Equal(Snapshot{}), "recovered %v; at index %d", s.Snapshot, 0)
 	assert(s.Snapshot.Term <= r.vote.Term, "recovered the vote %+v; there is %v", s.Vote, s.Snapshot)
@@ -439,8 +444,9 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 // The caller keeps ownership of the Input. The Output is valid until the next Step.
 func (r *Replica) Step(in *Input) *Output {
 	assert(in.Now >= r.now, "time went back from %v to %v", r.now, in.Now)
+	gap := in.Now - r.now
 	r.now, r.wallClock = in.Now, r.clock.Read(in.Now, in.Wall)
-	r.readMachineClock(in.Wall)
+	r.readMachineClock(in.Wall, gap)
 	r.out.reset()
 	r.closing = in.Closing
 	r.lean, r.isSnapshotStale, r.fetching = in.Lean, in.IsSnapshotStale, in.Fetching
@@ -468,6 +474,9 @@ func (r *Replica) Step(in *Input) *Output {
 	// Process the caller's requests.
 	if l, leading := r.role.(*leader); leading && in.hasWork() {
 		r.wakeLeader(l)
+	}
+	if l, leading := r.role.(*leader); leading && l.timeStage != timeConfirmed {
+		r.followMajority(l)
 	}
 	r.propose(in)
 	r.startReads(in.Reads)

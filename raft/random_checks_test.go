@@ -213,7 +213,7 @@ func (w *world) requireProgress(words string) {
 		w.tick()
 		for i, h := range w.hosts {
 			if h.replica != nil && h.replica.Status().Role == Leader && !w.isCommitted(word) {
-				in := Input{Now: max(w.clock(i), h.replica.now), Proposals: []Proposal{{Data: word}}}
+				in := Input{Now: max(w.clock(i), h.replica.now), Wall: w.wall(i), Proposals: []Proposal{{Data: word}}}
 				w.check(i, h, in, h.step(in))
 			}
 		}

@@ -55,7 +55,7 @@ func (w *world) forget(h *host) {
 // wrong by up to several years in either direction, and occasionally jumps.
 func (w *world) wall(i int) Stamp {
 	now := startTime + Stamp(w.now)
-	if w.chance(0.001) {
+	if w.chance(0.001) && !w.steadyClocks {
 		w.wrong = time.Duration(w.random.Int64N(1<<58)) - 1<<57
 	}
 	if i == 0 && len(w.first.Voters) > 1 && w.changes == 0 {

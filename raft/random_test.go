@@ -74,30 +74,31 @@ type pendingRead struct {
 // A world is one group in a simulated network, with its checks.
 type world struct {
 	conditions
-	random     *rand.Rand
-	now        time.Duration // real time, which no host sees directly
-	hosts      []*host
-	clocks     []hostClock
-	wrong      time.Duration // the error of the first host's wall clock
-	paused     []time.Duration
-	watchers   []nodeWatch
-	lives      []int // how often each host was restarted
-	lost       ID    // a host that stays down permanently
-	blocked    map[[2]ID]bool
-	network    []envelope
-	committed  []Entry // all committed entries
-	decided    []Term  // for each committed entry, the latest term in which it can have been committed
-	leaders    map[Term]ID
-	votes      map[[2]uint64]ID // by replica and term, across restarts
-	reads      map[uint64]pendingRead
-	applied    []Index // each host's applied index
-	first      Configuration
-	checked    map[ID]position      // the last configuration entry checked for each leader, and the leader's term
-	configured map[ID]Index         // each host's last seen Status.Configured
-	stuck      map[ID]time.Duration // until when each host's disk is stalled
-	isolation  isolation
-	marks      map[string]int
-	served     int
+	random       *rand.Rand
+	now          time.Duration // real time, which no host sees directly
+	hosts        []*host
+	clocks       []hostClock
+	wrong        time.Duration // the error of the first host's wall clock
+	steadyClocks bool          // that error does not change
+	paused       []time.Duration
+	watchers     []nodeWatch
+	lives        []int // how often each host was restarted
+	lost         ID    // a host that stays down permanently
+	blocked      map[[2]ID]bool
+	network      []envelope
+	committed    []Entry // all committed entries
+	decided      []Term  // for each committed entry, the latest term in which it can have been committed
+	leaders      map[Term]ID
+	votes        map[[2]uint64]ID // by replica and term, across restarts
+	reads        map[uint64]pendingRead
+	applied      []Index // each host's applied index
+	first        Configuration
+	checked      map[ID]position      // the last configuration entry checked for each leader, and the leader's term
+	configured   map[ID]Index         // each host's last seen Status.Configured
+	stuck        map[ID]time.Duration // until when each host's disk is stalled
+	isolation    isolation
+	marks        map[string]int
+	served       int
 	// compactions counts the Saves with a snapshot, and restored counts the snapshots installed from other hosts.
 	compactions, restored int
 	promised              map[ID]Term // the latest term in which each host voted or responded to a leader
@@ -296,6 +297,7 @@ func (w *world) heal() {
 	w.conditions = conditions{
 		syncing: 1, leases: w.leases, pace: testHeartbeat / 2, captures: w.captures, damage: 0.5, quiesceAfter: w.quiesceAfter,
 	}
+	w.steadyClocks = true // a jump wakes an idle leader, which has to compare its clock with the others
 	clear(w.blocked)
 	clear(w.stuck)
 	for i, h := range w.hosts {

@@ -103,17 +103,19 @@ func (r *Replica) startRound(l *leader) {
 	for i := range l.followers {
 		p := &l.followers[i]
 		p.health.request(s.lastRound, r.now, r.config.ElectionTimeout)
+		r.requestClock(p, s.lastRound)
 		held := r.log.position(p.match) // zero if it is compacted
 		r.send(Message{
-			Kind:      Heartbeat,
-			To:        p.id,
-			Index:     held.Index,
-			LogTerm:   held.Term,
-			Commit:    r.commit,
-			Round:     s.lastRound,
-			Clock:     clock,
-			LeaseTime: r.leaseTime(),
-			Closed:    closed,
+			Kind:         Heartbeat,
+			To:           p.id,
+			Index:        held.Index,
+			LogTerm:      held.Term,
+			Commit:       r.commit,
+			Round:        s.lastRound,
+			Clock:        clock,
+			MachineClock: r.TimeOfDay(),
+			LeaseTime:    r.leaseTime(),
+			Closed:       closed,
 		})
 	}
 }
@@ -132,6 +134,9 @@ func (r *Replica) receiveHeartbeat(m Message) {
 	if m.Clock != 0 {
 		f.clockOffset = clockOffset(m.Clock, r.now)
 		r.wallClock = r.clock.SetByGroup(r.now, f.clockOffset)
+	}
+	if m.MachineClock != 0 && m.Round == r.contact.round {
+		r.majorityOffset = clockOffset(m.MachineClock, r.now)
 	}
 	answer := Message{Kind: AcceptHeartbeat, To: m.From, Round: m.Round, Abstains: !r.healthy()}
 	answer.Hint, answer.Paused = r.fetching.Index, r.fetching.Paused
@@ -154,9 +159,7 @@ func (r *Replica) receiveAcceptHeartbeat(m Message) {
 	case m.Round != 0:
 		p.answeredRound, p.lastContact = m.Round, r.now
 		r.receiveFetchReport(p, FetchReport{Index: m.Hint, Paused: m.Paused})
-		if m.Clock != 0 {
-			p.clockReadings = r.readingsOf(&m)
-		}
+		r.receiveClocks(l, p, &m)
 	}
 	p.health.renew(m, r.config.ElectionTimeout)
 }

@@ -28,6 +28,7 @@ type progress struct {
 	lastContact   time.Duration // when its last new message arrived
 	answeredRound uint64        // the latest round of heartbeats it answered
 	quiesceRound  uint64        // the latest offer to quiesce that it accepted
+	clockRequest  sentRound     // the round whose response will renew the clockReadings, if any
 	clockReadings
 	pace
 	lane
@@ -150,7 +151,7 @@ func (r *Replica) propose(in *Input) {
 			break
 		}
 		if in.WithTime != nil {
-			if !r.knowsTime(l) {
+			if !r.knowsTime(l, in.Due) {
 				break
 			}
 			p = r.withTime(l, p, in.WithTime)

@@ -40,6 +40,7 @@ type preCandidate struct {
 type candidate struct {
 	votes  map[ID]bool
 	clocks map[ID]clockReadings // clock readings of the replicas that voted for it
+	since  time.Duration        // when it began to request votes
 	until  time.Duration
 	// elected is true while it has a quorum and waits for more votes; see [Replica.needsMoreClocks].
 	elected bool
@@ -57,8 +58,9 @@ type leader struct {
 	quiesce          quiescence
 	// handedOver is true once TimeoutNow has been sent in this term.
 	handedOver bool
-	clock      clockSpan     // the range of the voters' clocks
-	clockRound uint64        // after a clock jump, the heartbeat round that a majority must answer; else zero
+	clock      clockSpan // the range of the voters' clocks
+	timeStage  timeStage
+	clocksDue  time.Duration // when it stops waiting for the clocks that a majority does not need, or zero
 	lastAppend time.Duration // when the newest entry was stamped
 	closed     Stamp         // new entries must have later stamps; see close.go
 }

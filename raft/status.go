@@ -59,7 +59,7 @@ type Status struct {
 	Damaged bool
 	// ClockOffset is the group's time minus Input.Now, or zero if this replica does not know it.
 	ClockOffset time.Duration
-	// AwaitsClocks is true if this leader's wall clock has jumped and a majority has not reported its clocks since.
+	// AwaitsClocks is true while this leader doubts its time, and waits for the other voters' clocks.
 	// Until then, the leader rejects proposals that need the current time.
 	AwaitsClocks bool
 	// LeaderCommit is the highest commit index that a leader's heartbeat has reported. It exceeds Commit while this replica
@@ -96,6 +96,6 @@ func (r *Replica) FillStatus(s *Status) {
 	s.Quiesced, s.ClockOffset, s.TransferTarget = r.quiesced(), r.clockOffset(), None
 	s.AwaitsClocks, s.LeaderCommit = false, r.leaderCommit
 	if l, leading := r.role.(*leader); leading {
-		s.TransferTarget, s.AwaitsClocks = l.transfer.to, r.awaitsClocks(l)
+		s.TransferTarget, s.AwaitsClocks = l.transfer.to, l.timeStage == timeAwaited
 	}
 }

@@ -30,7 +30,7 @@ const (
 // maybeTick proposes a tick in the next step if one is needed. It returns when the peer needs a turn for that.
 func (p *Peer) maybeTick(ctx actors.Context) (deadline time.Duration) {
 	e, now := &p.expiry, p.input.Now
-	if !p.features.expiring || e.ticking {
+	if !p.features.expiring || e.ticking || p.status.AwaitsClocks {
 		return raft.Never
 	}
 	sweepAt := raft.Never
@@ -78,7 +78,7 @@ func (p *Peer) tick(ctx actors.Context, data []byte) {
 // ticked handles the outcome of a tick, and retries the reads that waited for it.
 func (p *Peer) ticked(outcome message.Outcome) {
 	e := &p.expiry
-	if outcome != message.Done {
+	if outcome != message.Done && !p.status.AwaitsClocks {
 		e.notBefore = p.input.Now + p.config.Raft.HeartbeatInterval
 	}
 	e.ticking, e.pauseUntil = false, p.input.Now+2*backgroundPause // the turn has begun before the tick was applied

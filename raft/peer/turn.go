@@ -72,6 +72,9 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 	if len(p.input.Proposals) > 0 {
 		first := &p.input.Proposals[0]
 		first.After = max(first.After, p.machine.RoomAfter())
+		if p.features.expiring {
+			p.input.Due = p.machine.Due()
+		}
 	}
 	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding || !p.hasState()
 	if len(p.space.limits.Full) > 0 && p.input.Now >= p.space.lean.due {

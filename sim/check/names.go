@@ -205,7 +205,7 @@ const (
 	ExpiredStayAbsent = "expired-keys-stay-absent"
 	// ExpiredFieldsStayAbsent: no command finds a hash field that has expired, even if it is still stored.
 	ExpiredFieldsStayAbsent = "expired-fields-stay-absent"
-	// MajorityTime: if wall clocks differ by minutes, keys expire by the clocks of the majority.
+	// MajorityTime: if wall clocks differ by half a second or more, keys expire by the clocks of the majority.
 	MajorityTime = "the-majority-keeps-time"
 	// StampsAscend: each log entry has a later timestamp than the previous entry.
 	//

@@ -20,6 +20,7 @@ var expiryDrills = []step{
 	{"unconfirmed jobs", (*drill).returnBacklog},
 	{"the leader's clock is a little ahead", (*drill).leadAhead},
 	{"the leader's clock is wrong", (*drill).leadWrongly},
+	{"the leader's clock steps", (*drill).stepLeaderClock},
 	{"a node with a wrong clock becomes leader", (*drill).electWrongClock},
 	{"the followers' clocks are wrong", (*drill).followWrongly},
 	{"all clocks jump and come back", (*drill).jumpAndReturn},
@@ -153,9 +154,10 @@ func (d *drill) expireIdly() {
 	d.require(int(entries) <= allowed, check.ExpiredRemoved, "it took %d log entries to remove %d expired keys", entries, keys)
 }
 
+// leadAhead checks that a leader uses its own clock while that is nearly right.
 func (d *drill) leadAhead() {
-	d.putExpiring(1, 30*time.Second)
-	undo := d.shiftClocks(40*time.Second, d.leader())
+	d.putExpiring(1, 300*time.Millisecond)
+	undo := d.shiftClocks(400*time.Millisecond, d.leader())
 	d.require(!d.exists(), check.ExpiryOnTime, "a key still exists after it expired by the leader's clock")
 	undo()
 	d.require(!d.exists(), check.ExpiredStayAbsent, "an expired key reappeared")
@@ -170,6 +172,27 @@ func (d *drill) leadWrongly() {
 		undo := d.shiftClocks(by, d.leader())
 		d.expectTrueTime()
 		undo()
+	}
+}
+
+// stepLeaderClock checks that no step of the leader's clock shortens a TTL, whether the TTL begins before or during the error.
+func (d *drill) stepLeaderClock() {
+	if d.lacks(len(d.followers()) < 2) {
+		return
+	}
+	for _, by := range []time.Duration{2 * time.Second, 40 * time.Second} {
+		ttl := by - time.Second/2
+		for _, errorAtStart := range []time.Duration{0, -by} {
+			undo := d.shiftClocks(errorAtStart, d.leader())
+			due := d.run.world.Now() + ttl
+			d.putExpiring(1, ttl)
+			undoStep := d.shiftClocks(by, d.leader())
+			d.write()
+			d.require(d.exists() || d.run.world.Now() >= due, check.MajorityTime,
+				"a key with a TTL of %v expired when the leader's clock stepped %v ahead", ttl, by)
+			undoStep()
+			undo()
+		}
 	}
 }
 
