@@ -30,6 +30,7 @@ func TestDefaultsAreAsDocumented(t *testing.T) {
 		{"election timeout", c.Raft.ElectionTimeout, time.Second},
 		{"heartbeat interval", c.Raft.HeartbeatInterval, 100 * time.Millisecond},
 		{"heartbeats before a group quiesces", c.Raft.QuiesceAfter, 20},
+		{"leases", c.Raft.Leases, false},
 		{"clock drift that leases tolerate", c.Raft.ClockDrift, 0.2},
 		{"session TTL", time.Duration(store.SessionTTL), 10 * time.Minute},
 		{"snapshot fetch timeout", snapshot.DefaultFetchTimeout, 30 * time.Second},

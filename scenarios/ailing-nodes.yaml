@@ -1,7 +1,7 @@
 name: ailing-nodes
 claim: A node that receives nothing or whose disk hangs is marked down. A node that cannot reach a replica is not made leader.
 duration: 40s
-cluster: {nodes: 4..5, partitions: 2..3, replication: 3..5}
+cluster: {nodes: 4..5, partitions: 2..3, replication: 3..5, leases: 0.25}
 elastic: {start: members, grace: 20s, spare: 0}
 workload: {clients: 2, keys: 10, pause: 300ms, reads: 0.3}
 network: {latency: 2ms, loss: 0.03}

@@ -1,7 +1,7 @@
 name: all-types
 claim: Commands and transactions on hashes, sets, lists and sorted sets run exactly once, and snapshots preserve their effects.
 duration: 15s
-cluster: {nodes: 3..4, partitions: 1..2, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3..5, keys: 4, pause: 30ms, reads: 0.35, ahead: 2, cancel: 0.02, types: 0.9}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05, reorder: 0.05}

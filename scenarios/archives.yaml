@@ -1,7 +1,7 @@
 name: archives
 claim: An archive restores any moment that it lists, while leaders fail, clocks differ, logs are compacted and its follower is killed.
 duration: 10s
-cluster: {nodes: 3..5, partitions: 1..5, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..5, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3..4, keys: 4, pause: 40ms, reads: 0.2, ahead: 2, types: 0.2, expiring: 0.15, scripts: 0.05, streams: 0.05, databases: 0.1, transfers: 0.5, spanning: 0.3, ordered: 0.3, restores: 1}
 network: {latency: 1ms, loss: 0.02, duplicate: 0.05, reorder: 0.1, tail: 0.003}

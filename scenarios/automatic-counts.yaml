@@ -1,7 +1,7 @@
 name: automatic-counts
 claim: An automatic partition count rises with the nodes, and returns to 1 only after a removal or a higher replication factor.
 duration: 15s
-cluster: {nodes: 3..4, partitions: 1..2, replication: 3, auto: true}
+cluster: {nodes: 3..4, partitions: 1..2, replication: 3, auto: true, leases: 0.25}
 init: true
 elastic: {start: members, grace: 4s, spare: 2}
 workload: {clients: 2, keys: 4..8, pause: 200ms, reads: 0.4, types: 0.2, spanning: 0.1, publishing: 0.1}

@@ -1,7 +1,7 @@
 name: balanced-memory
 claim: Filling nodes are relieved without harm, while an operator moves replicas and nodes of unequal size come and go.
 duration: 25s
-cluster: {nodes: 5..7, partitions: 5..8, replication: 3, zones: 0..4, fill: 80..95, large: 0..2}
+cluster: {nodes: 5..7, partitions: 5..8, replication: 3, zones: 0..4, fill: 80..95, large: 0..2, leases: 0.25}
 elastic: {start: members, grace: 4s, spare: 2}
 workload: {clients: 2, keys: 4, pause: 300ms, reads: 0.3, types: 0.1, expiring: 0.1, blocking: 0.05, scripts: 0.1, spanning: 0.1}
 network: {latency: 1ms, lanes: 0.5}

@@ -1,7 +1,7 @@
 name: balanced-volumes
 claim: Nodes whose volumes are filling are relieved, and no move fills another volume.
 duration: 20s
-cluster: {nodes: 5..6, partitions: 5..8, replication: 3, zones: 0..3, fill: 85..95}
+cluster: {nodes: 5..6, partitions: 5..8, replication: 3, zones: 0..3, fill: 85..95, leases: 0.25}
 elastic: {start: members, grace: 4s, spare: 1}
 workload: {clients: 2, keys: 4, pause: 300ms, reads: 0.3, types: 0.1, spanning: 0.1}
 network: {latency: 1ms, lanes: 0.5}

@@ -2,7 +2,7 @@ name: balancing-everything
 claim: The guarantees hold under all faults combined while the cluster and an operator move replicas and leaders.
 duration: 40s
 swarm: true
-cluster: {nodes: 4..7, partitions: 4..8, replication: 3, zones: 0..4, fill: 75..90, large: 1..2}
+cluster: {nodes: 4..7, partitions: 4..8, replication: 3, zones: 0..4, fill: 75..90, large: 1..2, leases: 0.25}
 elastic: {start: any, grace: 4s, spare: 3}
 workload: {clients: 2, keys: 3..8, pause: 150ms, reads: 0.4, together: 0.2, ahead: 2, types: 0.15, expiring: 0.15, blocking: 0.05, sessions: 0.3, publishing: 0.1, tracking: 0.1, scripts: 0.05, spanning: 0.1, transfers: 0.07, queues: 0.03, ordered: 0.3, backups: 0.1, skewed: 0.5, mirrors: 0.3}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.05, reorder: 0.1, tail: 0.005, lanes: 0.3}

@@ -1,7 +1,7 @@
 name: changing-factors
 claim: The replication factor can be raised and lowered while nodes join, leave and crash.
 duration: 25s
-cluster: {nodes: 2..5, partitions: 1..4, replication: 1..5}
+cluster: {nodes: 2..5, partitions: 1..4, replication: 1..5, leases: 0.25}
 init: true
 elastic: {start: any, grace: 6s, spare: 3}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}

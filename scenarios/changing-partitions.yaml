@@ -1,7 +1,7 @@
 name: changing-partitions
 claim: The partition count rises, falls and is reversed midway while clients work, and every key keeps exactly one owner.
 duration: 12s
-cluster: {nodes: 3..4, partitions: 1..4, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2..3, keys: 6..20, pause: 50ms, reads: 0.4, together: 0.2, ahead: 3, cancel: 0.02, sessions: 0.4}

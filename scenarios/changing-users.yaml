@@ -1,7 +1,7 @@
 name: changing-users
 claim: Nodes that restart or join serve only with current users, and every node gets every change.
 duration: 20s
-cluster: {nodes: 3..6, partitions: 1..2, replication: 3}
+cluster: {nodes: 3..6, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 6s, spare: 3}
 workload: {clients: 1, keys: 4, pause: 300ms, reads: 0.4}

@@ -2,7 +2,7 @@ name: clocks-and-members
 claim: New members with wrong clocks do not shift the timestamps of a partition.
 duration: 20s
 swarm: true
-cluster: {nodes: 3..6, partitions: 1..3, replication: 1..3}
+cluster: {nodes: 3..6, partitions: 1..3, replication: 1..3, leases: 0.25}
 workload: {clients: 3, keys: 8, pause: 30ms, reads: 0.2, together: 0.1}
 network: {latency: 2ms, loss: 0.05, duplicate: 0.05, reorder: 0.1, tail: 0.01}
 disk: {sync: 2ms, torn: 0.5}

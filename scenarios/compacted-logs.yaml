@@ -2,7 +2,7 @@ name: compacted-logs
 claim: Replicas keep all acknowledged data when they crash during compaction or fetch a snapshot that is being replaced.
 duration: 40s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..2, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..2, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 2..4, keys: 6..12, pause: 10ms, reads: 0.2, together: 0.1}
 network: {latency: 3ms, loss: 0.03, duplicate: 0.03, reorder: 0.1, tail: 0.02}

@@ -1,7 +1,7 @@
 name: crashing-leavers
 claim: Nodes that crash while leaving and rejoining groups delete the data of removed replicas and can still read the rest.
 duration: 40s
-cluster: {nodes: 4..6, partitions: 3, replication: 3}
+cluster: {nodes: 4..6, partitions: 3, replication: 3, leases: 0.25}
 workload: {clients: 3, keys: 8, pause: 30ms, reads: 0.2}
 network: {latency: 1ms}
 disk: {sync: 20ms}

@@ -1,7 +1,7 @@
 name: crowded-moves
 claim: When many replicas have to move, each node receives a few at a time.
 duration: 10s
-cluster: {nodes: 4..5, partitions: 10..14, replication: 3}
+cluster: {nodes: 4..5, partitions: 10..14, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 3s, spare: 2}
 workload: {clients: 2, keys: 30, pause: 100ms, reads: 0.2}
 network: {latency: 2ms}

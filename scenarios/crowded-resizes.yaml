@@ -2,7 +2,7 @@ name: crowded-resizes
 claim: A change of the partition count loses nothing when memory and disks are full, and backups hold each key once.
 duration: 12s
 swarm: true
-cluster: {nodes: 3..4, partitions: 1..4, replication: 2..3}
+cluster: {nodes: 3..4, partitions: 1..4, replication: 2..3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 3, keys: 4..10, pause: 50ms, reads: 0.25, together: 0.2, types: 0.3, expiring: 0.15, databases: 0.1, spanning: 0.15, transfers: 0.15, notifications: 0.15, backups: 1}

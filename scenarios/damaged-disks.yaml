@@ -2,7 +2,7 @@ name: damaged-disks
 claim: A replica with corrupt data does not vote and is repaired from the other replicas.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..6, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..6, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 2..5, keys: 3..9, pause: 20ms, reads: 0.4, sessions: 0.4}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.02, reorder: 0.1, tail: 0.005}

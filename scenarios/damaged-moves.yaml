@@ -2,7 +2,7 @@ name: damaged-moves
 claim: Slow replica moves lose no data when source and target disks are corrupt, full or lost.
 duration: 30s
 swarm: true
-cluster: {nodes: 4..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 4..5, partitions: 1..3, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 4s, spare: 3}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4, sessions: 0.4}
 network: {latency: 15ms, loss: 0.01, duplicate: 0.01}

@@ -1,7 +1,7 @@
 name: damaged-replicas
 claim: No move drops a sound replica while another is damaged, and healing leaves a quarantined replica alone.
 duration: 3s
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 8s}
 workload: {clients: 2, keys: 4, pause: 100ms, reads: 0.3}
 network: {latency: 1ms}

@@ -2,7 +2,7 @@ name: damaged-resizes
 claim: New groups start and keys move on nodes whose disks are corrupt, outdated or lost.
 duration: 20s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..5, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..5, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 4s, spare: 2}
 workload: {clients: 2..3, keys: 6..15, pause: 100ms, reads: 0.4, types: 0.2, sessions: 0.4}

@@ -2,7 +2,7 @@ name: deposed-leaders
 claim: Leaders that are isolated, paused or crashed in quick succession and return with uncommitted entries give no wrong answers.
 duration: 40s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1, replication: 3..5, leases: 0.75}
 init: true
 workload: {clients: 2..6, keys: 3..9, pause: 10ms, reads: 0.4}
 network: {latency: 3ms, loss: 0.02, duplicate: 0.05, reorder: 0.1, tail: 0.01}

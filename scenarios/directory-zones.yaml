@@ -1,7 +1,7 @@
 name: directory-zones
 claim: The directory group tolerates the failures that the partitions tolerate. An upgraded cluster moves it only on request.
 duration: 20s
-cluster: {nodes: 5..7, partitions: 1..3, replication: 3..7, zones: 2..4}
+cluster: {nodes: 5..7, partitions: 1..3, replication: 3..7, zones: 2..4, leases: 0.25}
 elastic: {start: members, grace: 5s, spare: 2}
 workload: {clients: 1..2, keys: 4, pause: 200ms, reads: 0.3}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.05, reorder: 0.05}

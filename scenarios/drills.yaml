@@ -1,7 +1,7 @@
 name: drills
 claim: Rare events, such as a diverged replica, a panicking command or too many blocked commands, have the documented outcome.
 duration: 2s
-cluster: {nodes: 3..5, partitions: 2, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 2, replication: 3..5, leases: 0.25}
 workload: {clients: 2, keys: 4, pause: 50ms, reads: 0.3}
 network: {latency: 1ms}
 disk: {sync: 1ms, torn: 0.5}

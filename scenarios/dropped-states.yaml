@@ -1,7 +1,7 @@
 name: dropped-states
 claim: A follower that has dropped its state for a fetched snapshot serves nothing wrong, and recovers if that snapshot is damaged.
 duration: 20s
-cluster: {nodes: 3, partitions: 1..2, replication: 3}
+cluster: {nodes: 3, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 2..3, keys: 20..30, pause: 40ms, reads: 0.3, sessions: 0.5, types: 0.2}
 network: {latency: 2ms, loss: 0.02}

@@ -1,7 +1,7 @@
 name: dying-members
 claim: Membership changes during long outages never make a group depend on nodes that are down.
 duration: 40s
-cluster: {nodes: 5..7, partitions: 2..4, replication: 3..5}
+cluster: {nodes: 5..7, partitions: 2..4, replication: 3..5, leases: 0.25}
 workload: {clients: 2, keys: 8, pause: 100ms, reads: 0.3}
 network: {latency: 1ms}
 disk: {sync: 1ms}

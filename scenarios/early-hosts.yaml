@@ -1,7 +1,7 @@
 name: early-hosts
 claim: A node that is asked to host a replica before it has read its journal starts the replica afterwards.
 duration: 12s
-cluster: {nodes: 4..6, partitions: 1..4, replication: 2..3}
+cluster: {nodes: 4..6, partitions: 1..4, replication: 2..3, leases: 0.25}
 workload: {clients: 2, keys: 8, pause: 100ms, reads: 0.2}
 network: {latency: 1ms}
 disk: {sync: 2ms}

@@ -1,7 +1,7 @@
 name: elastic-drills
 claim: A stopped replica is replaced, a failed transfer is not retried at once, and new nodes reject members with an empty or outdated disk.
 duration: 3s
-cluster: {nodes: 4, partitions: 1..2, replication: 3}
+cluster: {nodes: 4, partitions: 1..2, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 8s}
 workload: {clients: 2, keys: 4, pause: 100ms, reads: 0.3}
 network: {latency: 1ms}

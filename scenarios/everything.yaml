@@ -2,7 +2,7 @@ name: everything
 claim: The guarantees hold under any mix of faults.
 duration: 30s
 swarm: true
-cluster: {nodes: 1..7, partitions: 1..4, replication: 1..5}
+cluster: {nodes: 1..7, partitions: 1..4, replication: 1..5, leases: 0.25}
 init: true
 workload: {clients: 2..6, keys: 3..12, pause: 40ms, reads: 0.4, together: 0.2, ahead: 3, cancel: 0.05, types: 0.15, expiring: 0.15, blocking: 0.05, sessions: 0.4, databases: 0.1, publishing: 0.1, tracking: 0.1, scripts: 0.05, streams: 0.1, spanning: 0.1, transfers: 0.07, queues: 0.03, ordered: 0.3, backups: 0.2, mirrors: 0.3}
 network: {latency: 2ms, loss: 0.05, duplicate: 0.05, reorder: 0.1, tail: 0.005, late: 10s, lanes: 0.3}
@@ -65,3 +65,4 @@ faults:
   - {kind: rot-snapshot, target: any, every: 8s, for: 1s}
   - {kind: cut-client, target: any, every: 3s, for: 3s}
   - {kind: stale-disk, target: any, every: 12s, for: 3s}
+  - {kind: suspend, target: leader, every: 12s, for: 4s}

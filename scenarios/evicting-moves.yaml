@@ -1,7 +1,7 @@
 name: evicting-moves
 claim: Eviction keeps to its policy while keys move to other partitions and nodes.
 duration: 8s
-cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s, spare: 1}
 workload: {clients: 2, keys: 4, pause: 100ms, reads: 0.4, ahead: 2, types: 0.2, spanning: 0.1, tracking: 0.3, notifications: 0.3, evicting: 1}

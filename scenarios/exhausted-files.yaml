@@ -2,7 +2,7 @@ name: exhausted-files
 claim: A node that temporarily cannot open files keeps running and loses no data.
 duration: 60s
 swarm: true
-cluster: {nodes: 1..5, partitions: 1..4, replication: 1..5}
+cluster: {nodes: 1..5, partitions: 1..4, replication: 1..5, leases: 0.25}
 init: true
 workload: {clients: 2..4, keys: 6..30, pause: 20ms, reads: 0.2}
 network: {latency: 2ms, loss: 0.02, tail: 0.01}

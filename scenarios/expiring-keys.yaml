@@ -1,7 +1,7 @@
 name: expiring-keys
 claim: With accurate clocks, a key expires within milliseconds of its deadline, even when its leader fails.
 duration: 20s
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 2..4, keys: 4, pause: 25ms, reads: 0.6, expiring: 0.9}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.02, reorder: 0.05}

@@ -1,7 +1,7 @@
 name: expiry-and-clocks
 claim: An expired key never reappears, even when leaders disagree about the time and clocks jump by years.
 duration: 80s # a large clock jump is accepted only after a minute
-cluster: {nodes: 3, partitions: 1..2, replication: 1..3}
+cluster: {nodes: 3, partitions: 1..2, replication: 1..3, leases: 0.25}
 init: true
 workload: {clients: 2..3, keys: 4, pause: 100ms, reads: 0.7, expiring: 0.9, extended: 0.2, spanning: 0.25}
 network: {latency: 1ms, duplicate: 0.02}

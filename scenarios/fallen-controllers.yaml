@@ -1,7 +1,7 @@
 name: fallen-controllers
 claim: A new controller continues moves and grace periods, and late requests from the old controller have no effect.
 duration: 30s
-cluster: {nodes: 4..6, partitions: 2..4, replication: 3}
+cluster: {nodes: 4..6, partitions: 2..4, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 6s, spare: 3}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.2, reorder: 0.05, late: 4s}

@@ -1,7 +1,7 @@
 name: fallen-coordinators
 claim: A round commits in all its partitions or in none, and its locks are released, in whichever phase its coordinator fails.
 duration: 12s
-cluster: {nodes: 4..5, partitions: 3..4, replication: 3}
+cluster: {nodes: 4..5, partitions: 3..4, replication: 3, leases: 0.25}
 elastic: {start: any, grace: 6s, spare: 1}
 workload: {clients: 3, keys: 3, pause: 60ms, reads: 0.35, ahead: 2, cancel: 0.05, expiring: 0.3, sessions: 0.2, spanning: 0.5, transfers: 0.4, queues: 0.05, ordered: 0.3}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.2, reorder: 0.05, late: 3s}

@@ -1,7 +1,7 @@
 name: fallen-leaders
 claim: Entries from an earlier term commit only together with an entry from the current term, however often leaders fail.
 duration: 40s
-cluster: {nodes: 5, partitions: 1, replication: 5}
+cluster: {nodes: 5, partitions: 1, replication: 5, leases: 0.25}
 workload: {clients: 3..6, keys: 9..20, pause: 5ms, reads: 0.1}
 network: {latency: 20ms, tail: 0.01}
 disk: {sync: 10ms, torn: 0.5}

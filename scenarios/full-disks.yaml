@@ -2,7 +2,7 @@ name: full-disks
 claim: A node on a full volume rejects new data, serves reads and deletions, can restart, and recovers when space is freed.
 duration: 8s
 swarm: true
-cluster: {nodes: 1..5, partitions: 1..4, replication: 2..3}
+cluster: {nodes: 1..5, partitions: 1..4, replication: 2..3, leases: 0.25}
 init: true
 workload: {clients: 3, keys: 4..10, pause: 30ms, reads: 0.3, together: 0.3, types: 0.4, expiring: 0.2, scripts: 0.1, spanning: 0.15, transfers: 0.1}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05}

@@ -1,7 +1,7 @@
 name: growing-clusters
 claim: A cluster that starts with one node spreads replicas and leaders over the nodes that join, despite crashes.
 duration: 20s
-cluster: {nodes: 3, partitions: 2..6, replication: 3}
+cluster: {nodes: 3, partitions: 2..6, replication: 3, leases: 0.25}
 init: true
 elastic: {start: init, grace: 8s, spare: 4}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}

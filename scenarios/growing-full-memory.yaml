@@ -1,7 +1,7 @@
 name: growing-full-memory
 claim: A cluster at its memory limit grows and heals, and moves take no node far above the limit.
 duration: 2s
-cluster: {nodes: 3..4, partitions: 1, replication: 3, auto: true}
+cluster: {nodes: 3..4, partitions: 1, replication: 3, auto: true, leases: 0.25}
 elastic: {start: members, grace: 8s, spare: 3}
 workload: {clients: 2, keys: 4, pause: 200ms, reads: 0.3}
 network: {latency: 1ms}

@@ -1,7 +1,7 @@
 name: hand-overs
 claim: Frequent leadership transfers cause no stale reads, even when the old leader cannot reach its successor.
 duration: 30s
-cluster: {nodes: 3..5, partitions: 1, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1, replication: 3..5, leases: 0.75}
 init: true
 workload: {clients: 3..6, keys: 2..5, pause: 8ms, reads: 0.7, ahead: 3, cancel: 0.05}
 network: {latency: 3ms, loss: 0.1, duplicate: 0.05, reorder: 0.1, tail: 0.05}

@@ -1,7 +1,7 @@
 name: healing-zones
 claim: Healing leaves headroom for writes when nodes or a zone stay faulty beyond the grace period.
 duration: 46s
-cluster: {nodes: 5..9, partitions: 4..6, replication: 3, zones: 3..4, fill: 50..90}
+cluster: {nodes: 5..9, partitions: 4..6, replication: 3, zones: 3..4, fill: 50..90, leases: 0.25}
 elastic: {start: members, grace: 8s}
 workload: {clients: 1, keys: 4, pause: 300ms, reads: 0.3, types: 0.1, expiring: 0.15, blocking: 0.05, scripts: 0.15, spanning: 0.1, queues: 0.1}
 network: {latency: 1ms, lanes: 0.5}

@@ -2,7 +2,7 @@ name: healthy-cores
 claim: After a time of mixed faults, a healthy majority serves every client while the faults of the other nodes last.
 duration: 36s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..4, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..4, replication: 3..5, leases: 0.25}
 init: true
 elastic: {start: members, grace: 12s}
 workload: {clients: 2..4, keys: 4..10, pause: 100ms, reads: 0.4, together: 0.1, ahead: 3, types: 0.15, expiring: 0.1, blocking: 0.05, sessions: 0.3, publishing: 0.1, tracking: 0.1, spanning: 0.1, transfers: 0.1}

@@ -2,7 +2,7 @@ name: idle-groups
 claim: Idle groups send no messages, but still notice node failures, restarts and new requests.
 duration: 90s
 swarm: true
-cluster: {nodes: 3..5, partitions: 6..16, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 6..16, replication: 3..5, leases: 0.25}
 workload: {clients: 1, keys: 40, pause: 1s, reads: 0.5, sessions: 0.4}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.01, reorder: 0.05, tail: 0.002}
 disk: {sync: 1ms, torn: 0.3}

@@ -1,7 +1,7 @@
 name: large-cluster
 claim: A cluster of 100 nodes keeps serving while several nodes are lost and replaced at the same time, and then restores every replica.
 duration: 4s
-cluster: {nodes: 100, partitions: 64, replication: 3}
+cluster: {nodes: 100, partitions: 64, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 3s, spare: 12}
 workload: {clients: 3, keys: 100, pause: 50ms, reads: 0.4}
 network: {latency: 1ms, loss: 0.001, reorder: 0.01}

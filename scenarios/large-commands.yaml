@@ -1,7 +1,7 @@
 name: large-commands
 claim: Large commands that are sent in pieces and run in slices are atomic and run exactly once, even when the leader fails.
 duration: 8s
-cluster: {nodes: 3, partitions: 1..2, replication: 3}
+cluster: {nodes: 3, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3, keys: 3, pause: 60ms, reads: 0.4, together: 0.3, ahead: 3, cancel: 0.02, types: 0.7, expiring: 0.2, blocking: 0.05, scripts: 0.1, spanning: 0.2, ordered: 0.2}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05, reorder: 0.05, lanes: 0.3}

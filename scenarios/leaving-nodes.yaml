@@ -1,7 +1,7 @@
 name: leaving-nodes
 claim: Drained, removed and replaced nodes hand off all their replicas, and the operator can safely cancel halfway.
 duration: 25s
-cluster: {nodes: 4..6, partitions: 2..4, replication: 1..3}
+cluster: {nodes: 4..6, partitions: 2..4, replication: 1..3, leases: 0.25}
 elastic: {start: members, grace: 8s, spare: 4}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.01, reorder: 0.05}

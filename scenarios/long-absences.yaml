@@ -1,7 +1,7 @@
 name: long-absences
 claim: A node that returns after the grace period drops its moved replicas and gets new ones, or exits if it was removed.
 duration: 30s
-cluster: {nodes: 4..6, partitions: 2..4, replication: 3}
+cluster: {nodes: 4..6, partitions: 2..4, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 2s, spare: 3}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.01, reorder: 0.05}

@@ -1,7 +1,7 @@
 name: long-keys
 claim: Keys above 16 KiB work like any other key, and move in small rounds although they share a prefix that no bound can hold.
 duration: 6s
-cluster: {nodes: 3, partitions: 1..4, replication: 3}
+cluster: {nodes: 3, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2..3, keys: 4..8, pause: 100ms, reads: 0.35, together: 0.2, ahead: 2, long: 0.1, longKeys: 0.5, types: 0.25, expiring: 0.2, blocking: 0.15, scripts: 0.1, streams: 0.05, sessions: 0.2, databases: 0.1, notifications: 0.1, tracking: 0.1, jobs: 0.1, backups: 0.3, restores: 0.3}

@@ -1,7 +1,7 @@
 name: lost-nodes
 claim: The replicas of a permanently lost node are rebuilt from the other copies, even if it was the target of a move.
 duration: 25s
-cluster: {nodes: 4..6, partitions: 2..4, replication: 3}
+cluster: {nodes: 4..6, partitions: 2..4, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 4s, spare: 4}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.01, reorder: 0.05}

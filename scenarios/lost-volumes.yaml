@@ -1,7 +1,7 @@
 name: lost-volumes
 claim: A node with an empty disk replaces the member at its address and always gets a new ID.
 duration: 25s
-cluster: {nodes: 3..5, partitions: 2..4, replication: 3}
+cluster: {nodes: 3..5, partitions: 2..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: any, grace: 10s, spare: 4}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}

@@ -1,7 +1,7 @@
 name: lua-scripts
 claim: Scripts are atomic and run exactly once, also when a store lacks their text, and restored replicas agree.
 duration: 10s
-cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3..4, keys: 2, pause: 40ms, reads: 0.25, ahead: 3, cancel: 0.02, scripts: 0.9, sessions: 0.3}
 network: {latency: 1ms, loss: 0.02, duplicate: 0.15, reorder: 0.1, late: 50ms}

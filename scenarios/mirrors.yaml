@@ -1,7 +1,7 @@
 name: mirrors
 claim: Reads from a client's own memory are sequentially consistent with all other calls, and watchers miss no change, despite crashes, cuts and wrong clocks.
 duration: 12s
-cluster: {nodes: 3..5, partitions: 2..4, replication: 3}
+cluster: {nodes: 3..5, partitions: 2..4, replication: 3, leases: 0.25}
 workload: {clients: 3..4, keys: 4..8, pause: 40ms, reads: 0.2, together: 0.15, ahead: 2, cancel: 0.02, types: 0.05, expiring: 0.15, scripts: 0.03, sessions: 0.7, databases: 0.15, spanning: 0.35, mirrors: 0.7}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.02, reorder: 0.1, tail: 0.005}
 disk: {sync: 2ms, torn: 0.5}

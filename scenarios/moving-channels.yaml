@@ -1,7 +1,7 @@
 name: moving-channels
 claim: While the partition count changes, subscribers miss no message and caches are invalidated, or their connections are closed.
 duration: 12s
-cluster: {nodes: 3..5, partitions: 1..4, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2, keys: 3, pause: 100ms, reads: 0.4, ahead: 2, publishing: 0.8, tracking: 0.8}

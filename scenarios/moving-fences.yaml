@@ -1,7 +1,7 @@
 name: moving-fences
 claim: A former Sentinel master stays fenced while keys move to other partitions and replicas restart from snapshots.
 duration: 25s
-cluster: {nodes: 5..6, partitions: 1..4, replication: 3}
+cluster: {nodes: 5..6, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 15m}
 workload: {clients: 2, keys: 4..8, pause: 200ms, reads: 0.4, types: 0.2}

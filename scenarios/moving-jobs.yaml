@@ -1,7 +1,7 @@
 name: moving-jobs
 claim: Unconfirmed jobs move with their queues to other partitions and nodes, also while the memory is full.
 duration: 14s
-cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s, spare: 1}
 workload: {clients: 2, keys: 4, pause: 150ms, reads: 0.4, ahead: 2, types: 0.2, expiring: 0.1, spanning: 0.1, tracking: 0.2, jobs: 1}

@@ -1,7 +1,7 @@
 name: moving-keys
 claim: Keys of all types move with their deadlines, versions and blocked clients, between transactions and scripts that use them.
 duration: 12s
-cluster: {nodes: 3..4, partitions: 1..5, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..5, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 3..4, keys: 4..8, pause: 50ms, reads: 0.35, together: 0.2, ahead: 3, cancel: 0.02, types: 0.25, expiring: 0.2, extended: 0.07, blocking: 0.2, dumps: 0.05, scripts: 0.1, streams: 0.1, sessions: 0.3, databases: 0.1, spanning: 0.15, transfers: 0.1, queues: 0.05, ordered: 0.3}

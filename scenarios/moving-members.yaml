@@ -2,7 +2,7 @@ name: moving-members
 claim: Groups can change between any two sets of members during leadership transfers, crashes and link failures.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..7, partitions: 1..2, replication: 1..4}
+cluster: {nodes: 3..7, partitions: 1..2, replication: 1..4, leases: 0.25}
 workload: {clients: 2..5, keys: 3..9, pause: 20ms, reads: 0.4, sessions: 0.4}
 network: {latency: 2ms, loss: 0.03, duplicate: 0.03, reorder: 0.1, tail: 0.005}
 disk: {sync: 2ms, torn: 0.5}

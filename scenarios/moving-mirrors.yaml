@@ -1,7 +1,7 @@
 name: moving-mirrors
 claim: Mirrors keep their guarantees while the partition count, the prefix rules, the members and the feature level change.
 duration: 15s
-cluster: {nodes: 3..5, partitions: 1..4, replication: 3, auto: true}
+cluster: {nodes: 3..5, partitions: 1..4, replication: 3, auto: true, leases: 0.25}
 init: true
 elastic: {start: any, grace: 5s, spare: 2}
 workload: {clients: 3, keys: 4..12, pause: 50ms, reads: 0.2, together: 0.2, ahead: 2, types: 0.05, expiring: 0.15, sessions: 0.6, databases: 0.1, spanning: 0.3, mirrors: 1}

@@ -1,7 +1,7 @@
 name: moving-values
 claim: A long value is copied in pieces before it moves, and the copy is used only if the value has not changed.
 duration: 10s
-cluster: {nodes: 3, partitions: 1..3, replication: 3}
+cluster: {nodes: 3, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2..3, keys: 4..8, pause: 100ms, reads: 0.3, long: 0.6, types: 0.2}

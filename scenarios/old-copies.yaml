@@ -1,7 +1,7 @@
 name: old-copies
 claim: A node on an old copy of its disk, even from when it was the only member, stops serving once another node contacts it.
 duration: 30s
-cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: init, grace: 20s, spare: 1}
 workload: {clients: 2, keys: 3..6, pause: 100ms, reads: 0.4}

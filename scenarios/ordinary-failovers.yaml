@@ -1,7 +1,7 @@
 name: ordinary-failovers
 claim: An occasional election or restart on a network with 1% loss disturbs only the clients of the node that stops.
 duration: 40s
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 15m}
 workload: {clients: 2, keys: 4..8, pause: 200ms, reads: 0.4, blocking: 0.1, publishing: 0.1}

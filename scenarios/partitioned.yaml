@@ -2,7 +2,7 @@ name: partitioned
 claim: The two sides of a network partition never give contradictory answers.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 2, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 2, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 5, keys: 5, pause: 20ms, reads: 0.5, together: 0.2}
 network: {latency: 2ms}

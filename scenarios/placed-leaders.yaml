@@ -3,7 +3,7 @@ claim: Leadership follows the Sentinel master, and both leave avoided nodes and 
 duration: 30s
 swarm: true
 init: true
-cluster: {nodes: 3..5, partitions: 1..2, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..2, replication: 3, leases: 0.25}
 elastic: {start: any, grace: 10s, spare: 1}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4, types: 0.15, expiring: 0.1, blocking: 0.05, sessions: 0.2, publishing: 0.1, spanning: 0.1}
 network: {latency: 1ms, loss: 0.005, duplicate: 0.01, reorder: 0.05}

@@ -2,7 +2,7 @@ name: planned-switches
 claim: An operator restarts, avoids, drains or removes the Sentinel master, and no write is doubled and no job is lost.
 duration: 25s
 planned: true
-cluster: {nodes: 4..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 4..5, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 15m}
 workload: {clients: 2, keys: 4..8, pause: 200ms, reads: 0.4, types: 0.2}

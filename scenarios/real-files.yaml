@@ -2,7 +2,7 @@ name: real-files
 claim: Nodes that use real files keep all acknowledged data when crashes damage those files at the byte level.
 duration: 15s
 swarm: true
-cluster: {nodes: 1..4, partitions: 1..2, replication: 1..4}
+cluster: {nodes: 1..4, partitions: 1..2, replication: 1..4, leases: 0.25}
 init: true
 workload: {clients: 2..4, keys: 4..10, pause: 20ms, reads: 0.3}
 network: {latency: 1ms}

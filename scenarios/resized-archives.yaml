@@ -1,7 +1,7 @@
 name: resized-archives
 claim: Every moment of an archive holds each key once, while the partition count leaves one and returns to it.
 duration: 12s
-cluster: {nodes: 3, partitions: 1..2, replication: 3}
+cluster: {nodes: 3, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2..3, keys: 6..12, pause: 50ms, reads: 0.2, together: 0.1, ahead: 2, restores: 1}

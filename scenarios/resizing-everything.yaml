@@ -2,7 +2,7 @@ name: resizing-everything
 claim: The guarantees hold under all faults combined while the partition count and the members change.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..6, partitions: 1..5, replication: 2..4}
+cluster: {nodes: 3..6, partitions: 1..5, replication: 2..4, leases: 0.25}
 init: true
 elastic: {start: any, grace: 4s, spare: 4}
 workload: {clients: 2..4, keys: 3..12, pause: 60ms, reads: 0.4, together: 0.2, ahead: 3, cancel: 0.05, types: 0.15, expiring: 0.15, blocking: 0.05, sessions: 0.4, databases: 0.1, publishing: 0.1, tracking: 0.1, notifications: 0.1, scripts: 0.05, streams: 0.1, spanning: 0.1, transfers: 0.07, queues: 0.03, ordered: 0.3, backups: 0.2, restores: 0.3, mirrors: 0.3}

@@ -1,7 +1,7 @@
 name: restored-keys
 claim: RESTORE replaces a value and its TTL exactly once and wakes blocked clients, and DUMP returns the present value, also during an upgrade.
 duration: 10s
-cluster: {nodes: 3, partitions: 1..2, replication: 3}
+cluster: {nodes: 3, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 elastic: {start: any, grace: 5s}
 workload: {clients: 3..4, keys: 3, pause: 30ms, reads: 0.35, ahead: 2, cancel: 0.02, types: 0.4, expiring: 0.35, blocking: 0.2, dumps: 0.4}

@@ -1,7 +1,7 @@
 name: restricted-resizes
 claim: The permissions of Go clients hold through upgrades, and while the members and the partition count change.
 duration: 15s
-cluster: {nodes: 3..5, partitions: 1..4, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: any, grace: 5s, spare: 2}
 workload: {clients: 3, keys: 4..8, pause: 150ms, reads: 0.4, together: 0.2, ahead: 4, cancel: 0.05, types: 0.2, blocking: 0.05, sessions: 0.3, publishing: 0.1, scripts: 0.1, spanning: 0.1, transfers: 0.1, queues: 0.03, ordered: 0.3, users: 0.6}

@@ -2,7 +2,7 @@ name: returning-leaders
 claim: A former leader with a longer log discards its conflicting entries when it installs a snapshot that ends inside that log.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..2, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..2, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 10..20, keys: 40..60, pause: 100ms, reads: 0.1}
 network: {latency: 3ms, loss: 0.01, duplicate: 0.03, reorder: 0.1, tail: 0.02}

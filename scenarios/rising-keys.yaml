@@ -1,7 +1,7 @@
 name: rising-keys
 claim: A change of the partition count ends although clients keep writing new keys in front of it.
 duration: 4s
-cluster: {nodes: 3, partitions: 1..3, replication: 3}
+cluster: {nodes: 3, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 2, keys: 4..8, pause: 100ms, reads: 0.35, ahead: 2, types: 0.2, spanning: 0.1, transfers: 0.1, publishing: 0.1, rising: 1}

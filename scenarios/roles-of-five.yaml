@@ -1,7 +1,7 @@
 name: roles-of-five
 claim: With five nodes that hold five replicas, every client is served whichever lasting fault hits whichever role.
 duration: 86s
-cluster: {nodes: 5, partitions: 1, replication: 5}
+cluster: {nodes: 5, partitions: 1, replication: 5, leases: 0.25}
 elastic: {start: members, grace: 15m}
 workload: {clients: 2, keys: 4..8, pause: 500ms, reads: 0.4, types: 0.2, blocking: 0.1, sessions: 0.2, publishing: 0.1}
 network: {latency: 1ms, lanes: 0.5}

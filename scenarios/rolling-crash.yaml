@@ -1,7 +1,7 @@
 name: rolling-crash
 claim: No data is lost when nodes crash and restart one after another.
 duration: 40s
-cluster: {nodes: 3..5, partitions: 3, replication: 3}
+cluster: {nodes: 3..5, partitions: 3, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 4, keys: 6, pause: 20ms, reads: 0.4}
 network: {latency: 1ms}

@@ -1,7 +1,7 @@
 name: rotten-snapshots
 claim: A leader notices that the snapshot which a follower needs is damaged or unreadable, and replaces it.
 duration: 20s
-cluster: {nodes: 3, partitions: 3..6, replication: 3}
+cluster: {nodes: 3, partitions: 3..6, replication: 3, leases: 0.25}
 workload: {clients: 2, keys: 12..30, pause: 80ms, reads: 0.1}
 network: {latency: 2ms, loss: 0.02}
 disk: {sync: 2ms, torn: 0.5}

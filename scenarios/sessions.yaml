@@ -1,7 +1,7 @@
 name: sessions
 claim: Session reads at any replica are sequentially consistent across partitions, despite wrong clocks, lagging replicas and changing leaders.
 duration: 12s
-cluster: {nodes: 3..5, partitions: 2..4, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 2..4, replication: 3..5, leases: 0.25}
 workload: {clients: 3..5, keys: 4..8, pause: 25ms, reads: 0.7, together: 0.15, ahead: 2, cancel: 0.02, types: 0.15, expiring: 0.15, blocking: 0.02, sessions: 0.9}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.02, reorder: 0.1, tail: 0.005}
 disk: {sync: 2ms, torn: 0.5}

@@ -1,7 +1,7 @@
 name: short-absences
 claim: A node restart, a single failed link or a clock jump does not cause replicas to move.
 duration: 25s
-cluster: {nodes: 4..6, partitions: 2..4, replication: 3}
+cluster: {nodes: 4..6, partitions: 2..4, replication: 3, leases: 0.25}
 elastic: {start: members, grace: 10s, spare: 0}
 workload: {clients: 2..3, keys: 4..10, pause: 100ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.01, duplicate: 0.01, reorder: 0.05}

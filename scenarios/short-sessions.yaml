@@ -2,7 +2,7 @@ name: short-sessions
 claim: No command runs twice when the sessions of active clients expire and old duplicates arrive.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..2, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3..6, keys: 4..10, pause: 30ms, reads: 0.2, together: 0.2}
 network: {latency: 2ms, loss: 0.05, duplicate: 0.2, reorder: 0.1, tail: 0.01, late: 4s}

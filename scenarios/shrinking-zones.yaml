@@ -1,7 +1,7 @@
 name: shrinking-zones
 claim: While nodes are lost, join and leave, automatic moves leave headroom for writes in a cluster that is mostly full.
 duration: 25s
-cluster: {nodes: 5..7, partitions: 4..8, replication: 3, zones: 2..4, fill: 50..90}
+cluster: {nodes: 5..7, partitions: 4..8, replication: 3, zones: 2..4, fill: 50..90, leases: 0.25}
 elastic: {start: members, grace: 4s, spare: 2}
 workload: {clients: 1, keys: 4, pause: 300ms, reads: 0.3, expiring: 0.15, scripts: 0.15, spanning: 0.1, queues: 0.1}
 network: {latency: 1ms}

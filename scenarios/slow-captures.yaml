@@ -1,7 +1,7 @@
 name: slow-captures
 claim: Journals are compacted even when snapshots are written slowly, in small pieces.
 duration: 30s
-cluster: {nodes: 3..5, partitions: 1, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 4..6, keys: 3..9, pause: 5ms, reads: 0.1}
 network: {latency: 3ms, reorder: 0.1, tail: 0.01}

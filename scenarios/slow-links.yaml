@@ -1,7 +1,7 @@
 name: slow-links
 claim: A replica receives a large snapshot over a slow link, even though the transfer outlasts every timeout.
 duration: 20s
-cluster: {nodes: 3, partitions: 1..2, replication: 3}
+cluster: {nodes: 3, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 2, keys: 20..40, pause: 200ms, reads: 0.1, long: 0.7}
 network: {latency: 5ms, loss: 0.02, duplicate: 0.02, reorder: 0.05, lanes: 0.3}

@@ -1,7 +1,7 @@
 name: slow-moves
 claim: Replica moves finish even when each copy takes longer than the initial move timeout.
 duration: 15s
-cluster: {nodes: 3..4, partitions: 1..2, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 8s, spare: 1}
 workload: {clients: 2, keys: 20..40, pause: 200ms, reads: 0.1, long: 0.7}

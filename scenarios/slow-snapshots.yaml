@@ -2,7 +2,7 @@ name: slow-snapshots
 claim: Slow snapshot transfers between unreliable nodes either finish or are abandoned without data loss.
 duration: 90s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..4, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..4, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 2..4, keys: 6..30, pause: 40ms, reads: 0.2, sessions: 0.4}
 network: {latency: 10ms, loss: 0.05, duplicate: 0.05, reorder: 0.1, tail: 0.01}

@@ -1,7 +1,7 @@
 name: small-logs
 claim: Logs keep to their share of the memory, and entries that have left memory still reach followers, backups and restarted replicas.
 duration: 8s
-cluster: {nodes: 3..4, partitions: 1..4, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 4..6, keys: 10..40, pause: 10ms, reads: 0.25, together: 0.3, ahead: 6, long: 0.1, types: 0.1, spanning: 0.05, backups: 0.1}
 network: {latency: 1ms, loss: 0.005}

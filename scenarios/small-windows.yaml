@@ -2,7 +2,7 @@ name: small-windows
 claim: Constant log compaction, journal compaction and snapshot transfers lose no data.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 3..6, keys: 3..12, pause: 10ms, reads: 0.2}
 network: {latency: 2ms, loss: 0.03, duplicate: 0.03, reorder: 0.1, tail: 0.005}

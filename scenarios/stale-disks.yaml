@@ -2,7 +2,7 @@ name: stale-disks
 claim: A node that starts on an older copy of its disk does not participate until its newest disk is restored.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 2..5, keys: 3..9, pause: 20ms, reads: 0.4}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.02, reorder: 0.1, tail: 0.005}

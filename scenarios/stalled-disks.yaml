@@ -2,7 +2,7 @@ name: stalled-disks
 claim: Entries that a former leader's stalled disk saves late cause no lost writes or wrong reads.
 duration: 30s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3..5, leases: 0.25}
 init: true
 workload: {clients: 3..6, keys: 4..16, pause: 5ms, reads: 0.2}
 network: {latency: 1ms, loss: 0.02, duplicate: 0.02, reorder: 0.1, tail: 0.005}

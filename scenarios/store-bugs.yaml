@@ -1,7 +1,7 @@
 name: store-bugs
 claim: A panic in the store stops only its partition, and a replica with damaged memory is found, kept out of service and rebuilt on request.
 duration: 3s
-cluster: {nodes: 3..5, partitions: 2, replication: 3..5}
+cluster: {nodes: 3..5, partitions: 2, replication: 3..5, leases: 0.25}
 workload: {clients: 2, keys: 8, pause: 30ms, reads: 0.3}
 network: {latency: 1ms}
 disk: {sync: 1ms, torn: 0.5}

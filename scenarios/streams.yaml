@@ -1,7 +1,7 @@
 name: streams
 claim: Stream IDs increase, a group delivers each entry once, and blocked readers miss nothing when leaders, clients and clocks fail.
 duration: 10s
-cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3..4, keys: 2, pause: 40ms, reads: 0.2, ahead: 2, cancel: 0.05, streams: 0.95, sessions: 0.2}
 network: {latency: 1ms, loss: 0.02, duplicate: 0.1, reorder: 0.05}

@@ -2,7 +2,7 @@ name: subscribers
 claim: Subscribers receive every later message once and in order, and caches are invalidated, or their connections are closed.
 duration: 15s
 swarm: true
-cluster: {nodes: 3..5, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..5, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 2, keys: 3, pause: 100ms, reads: 0.4, ahead: 2, blocking: 0.1, publishing: 0.8, tracking: 0.8}
 network: {latency: 2ms, loss: 0.03, duplicate: 0.05, reorder: 0.1, tail: 0.005}

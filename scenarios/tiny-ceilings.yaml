@@ -1,7 +1,7 @@
 name: tiny-ceilings
 claim: A write that exceeds its disk ceiling is undone without a trace, and runs exactly once when space is granted.
 duration: 8s
-cluster: {nodes: 3..4, partitions: 1..4, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 3..5, keys: 4..8, pause: 40ms, reads: 0.35, together: 0.3, ahead: 6, cancel: 0.03, types: 0.2, expiring: 0.15, blocking: 0.1, scripts: 0.1, streams: 0.1, sessions: 0.2, databases: 0.05, publishing: 0.2, tracking: 0.1, spanning: 0.2, transfers: 0.1, queues: 0.15, ordered: 0.5, backups: 0.1}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05, reorder: 0.1}

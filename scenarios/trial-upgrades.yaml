@@ -1,7 +1,7 @@
 name: trial-upgrades
 claim: While one node holds the feature level, all nodes can run the new release and go back. The level rises when the operator ends the trial.
 duration: 15s
-cluster: {nodes: 3..4, partitions: 1..3, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..3, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s, spare: 1}
 workload: {clients: 2..3, keys: 3, pause: 100ms, reads: 0.3, ahead: 4, cancel: 0.2, types: 0.2, expiring: 0.1, sessions: 0.2, scripts: 0.1, spanning: 0.1}

@@ -2,7 +2,7 @@ name: troubled-mirrors
 claim: Mirrors keep their guarantees with users whose rules change, eviction, full nodes, long values, slow links and any mix of faults.
 duration: 15s
 swarm: true
-cluster: {nodes: 3..6, partitions: 1..4, replication: 1..3}
+cluster: {nodes: 3..6, partitions: 1..4, replication: 1..3, leases: 0.25}
 init: true
 workload: {clients: 3..4, keys: 3..12, pause: 60ms, reads: 0.2, together: 0.2, ahead: 3, cancel: 0.05, long: 0.02, types: 0.1, expiring: 0.15, blocking: 0.03, scripts: 0.05, sessions: 0.6, databases: 0.1, spanning: 0.25, transfers: 0.05, ordered: 0.3, evicting: 0.3, users: 0.5, mirrors: 1}
 network: {latency: 2ms, loss: 0.05, duplicate: 0.05, reorder: 0.1, tail: 0.005, late: 10s, lanes: 0.3}

@@ -1,7 +1,7 @@
 name: typed-pipelines
 claim: Pipelined reads, writes and transactions that share a log entry run exactly once and in order.
 duration: 10s
-cluster: {nodes: 3, partitions: 1..2, replication: 3}
+cluster: {nodes: 3, partitions: 1..2, replication: 3, leases: 0.25}
 init: true
 workload: {clients: 2..3, keys: 4, pause: 40ms, reads: 0.35, ahead: 8, cancel: 0.02, types: 0.6, expiring: 0.3}
 network: {latency: 1ms, loss: 0.01, duplicate: 0.05, reorder: 0.05}

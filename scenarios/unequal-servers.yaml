@@ -2,7 +2,7 @@ name: unequal-servers
 claim: Slow nodes, high latency, limited bandwidth and very old packets cause delays but no wrong answers.
 duration: 30s
 swarm: true
-cluster: {nodes: 2..7, partitions: 1..3, replication: 2..7}
+cluster: {nodes: 2..7, partitions: 1..3, replication: 2..7, leases: 0.25}
 init: true
 workload: {clients: 2..6, keys: 3..9, pause: 10ms, reads: 0.5}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.1, reorder: 0.1, tail: 0.005, late: 8s, lanes: 0.3}

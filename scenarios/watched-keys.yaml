@@ -1,7 +1,7 @@
 name: watched-keys
 claim: WATCH aborts a transaction exactly if its key has changed, while the partition count, the rules and the leaders change.
 duration: 12s
-cluster: {nodes: 3..4, partitions: 1..4, replication: 3}
+cluster: {nodes: 3..4, partitions: 1..4, replication: 3, leases: 0.25}
 init: true
 elastic: {start: members, grace: 5s}
 workload: {clients: 3..4, keys: 4..8, pause: 50ms, reads: 0.35, together: 0.2, ahead: 3, types: 0.6, expiring: 0.2, spanning: 0.15, ordered: 0.3}

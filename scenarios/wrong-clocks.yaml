@@ -2,7 +2,7 @@ name: wrong-clocks
 claim: Clients and partitions keep working when clocks are wrong by seconds or years, briefly or permanently.
 duration: 30s
 swarm: true
-cluster: {nodes: 1..5, partitions: 1..4, replication: 1..5}
+cluster: {nodes: 1..5, partitions: 1..4, replication: 1..5, leases: 0.25}
 init: true
 workload: {clients: 3..6, keys: 4..12, pause: 20ms, reads: 0.4, together: 0.1, sessions: 0.4}
 network: {latency: 2ms, loss: 0.02, duplicate: 0.02, reorder: 0.05, tail: 0.005}

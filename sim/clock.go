@@ -15,11 +15,12 @@ func (w *World) Epoch() time.Time { return w.config.Epoch }
 // A Clock is the pair of clocks of one node: a monotonic clock, which starts at a different value at every start of the
 // node, and a wall clock. Both run at the same rate, which may differ from the rate of simulated time.
 type Clock struct {
-	node  *node
-	drift int64         // parts per million: nanoseconds gained per simulated millisecond
-	since time.Duration // the simulated time at which the rate last changed
-	mono  time.Duration // the monotonic reading at that time
-	wall  time.Duration // the wall clock at that time, relative to the world's epoch
+	node    *node
+	drift   int64         // parts per million: nanoseconds gained per simulated millisecond
+	since   time.Duration // the simulated time at which the rate last changed
+	mono    time.Duration // the monotonic reading at that time
+	wall    time.Duration // the wall clock at that time, relative to the world's epoch
+	stopped bool
 }
 
 // Clock returns the clocks of a node.
@@ -54,6 +55,15 @@ func (c *Clock) ShiftWall(d time.Duration) {
 	c.node.world.recordNode(WallShifted, c.node, uint64(d))
 }
 
+// setStopped stops both clocks and the node's timers, or lets them continue.
+func (c *Clock) setStopped(stopped bool) {
+	if stopped != c.stopped {
+		c.rebase()
+		c.stopped = stopped
+		c.node.retime()
+	}
+}
+
 // restart resets the monotonic clock to start.
 func (c *Clock) restart(start time.Duration) {
 	c.rebase()
@@ -69,6 +79,9 @@ const million = 1_000_000
 
 // elapsed returns the time that this clock has counted since its rate last changed.
 func (c *Clock) elapsed() time.Duration {
+	if c.stopped {
+		return 0
+	}
 	d := c.node.world.now - c.since
 	if c.drift == 0 {
 		return d
@@ -81,6 +94,9 @@ func (c *Clock) until(mono time.Duration) time.Duration {
 	d := mono - c.Now()
 	if d <= 0 {
 		return 0
+	}
+	if c.stopped {
+		return delayMax
 	}
 	if c.drift == 0 {
 		return d

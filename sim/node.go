@@ -189,10 +189,19 @@ func (w *World) Pause(id actors.NodeID) {
 	}
 }
 
+// Suspend pauses a node together with its clocks, as a hypervisor can. Its wall clock is behind when it resumes.
+func (w *World) Suspend(id actors.NodeID) {
+	w.Pause(id)
+	if n := w.mustNode(id); n.paused {
+		n.clock.setStopped(true)
+	}
+}
+
 // Resume lets a paused node continue.
 func (w *World) Resume(id actors.NodeID) {
 	if n := w.mustNode(id); n.paused {
 		n.paused = false
+		n.clock.setStopped(false)
 		w.recordNode(Resumed, n, 0)
 		n.releaseUnscreened()
 		n.wake()
@@ -230,6 +239,7 @@ func (n *node) end(end time.Duration) {
 	}
 	n.release()
 	n.releaseUnscreened()
+	n.clock.setStopped(false)
 	n.up, n.paused, n.dying = false, false, false
 	n.ends = append(n.ends, end)
 	n.actors, n.order, n.ready, n.current = nil, nil, nil, nil

@@ -112,7 +112,6 @@ func Default(m ring.Map) Config {
 			HeartbeatInterval: 100 * time.Millisecond,
 			QuiesceAfter:      20,
 			ClockDrift:        0.2, // NTP may slew one clock by up to a twelfth, and another clock the other way
-			Leases:            true,
 			FastFailover:      true,
 			SpareInterval:     10 * time.Millisecond,
 			BatchBytes:        1 << 20,

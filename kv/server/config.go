@@ -157,9 +157,9 @@ type Tuning struct {
 	ElectionTimeout time.Duration
 	// Heartbeat is the interval between heartbeats, at most half of ElectionTimeout. The default is 100 ms.
 	Heartbeat time.Duration
-	// DisableLeases makes leaders confirm each batch of reads with a majority. Reads are then slower, but do not
-	// depend on clock rates.
-	DisableLeases bool
+	// Leases lets leaders answer reads without confirming each batch with a majority. Reads are then faster, but can be stale if
+	// a machine is suspended, or if clock rates differ by more than ClockDrift.
+	Leases bool
 	// ClockDrift is the fraction by which clock rates may differ without breaking leases. The default is 0.2.
 	ClockDrift float64
 	// RedisTimeout is how long the node retries a Redis client's command before it answers with an error. The
@@ -485,7 +485,7 @@ func (t Tuning) validateTimes() error {
 
 // apply puts the settings into a node's configuration.
 func (t Tuning) apply(c node.Config) node.Config {
-	c.Raft.Leases, c.Raft.ClockDrift = !t.DisableLeases, t.ClockDrift
+	c.Raft.Leases, c.Raft.ClockDrift = t.Leases, t.ClockDrift
 	c.Raft.ElectionTimeout, c.Raft.HeartbeatInterval = t.ElectionTimeout, t.Heartbeat
 	if t.SnapshotBytes != 0 {
 		c.SnapshotBytes, c.Raft.TrailingBytes, c.Logs = t.SnapshotBytes, t.SnapshotBytes/4, node.LogLimits{}

@@ -15,10 +15,10 @@ import (
 
 func TestTuningReachesNode(t *testing.T) {
 	c := Tuning{
-		DisableLeases: true, ClockDrift: 0.1, ElectionTimeout: 3 * time.Second, Heartbeat: time.Second / 2,
+		Leases: true, ClockDrift: 0.1, ElectionTimeout: 3 * time.Second, Heartbeat: time.Second / 2,
 		SnapshotBytes: 8 * mib, SnapshotRate: 2 * mib, CompactionBytes: 32 * mib,
 	}.apply(node.Default(ring.Map{}))
-	if c.Raft.Leases || c.Raft.ClockDrift != 0.1 || c.Raft.ElectionTimeout != 3*time.Second || c.Raft.HeartbeatInterval != time.Second/2 {
+	if !c.Raft.Leases || c.Raft.ClockDrift != 0.1 || c.Raft.ElectionTimeout != 3*time.Second || c.Raft.HeartbeatInterval != time.Second/2 {
 		t.Errorf("the settings of groups are %+v", c.Raft)
 	}
 	if c.Logs != (node.LogLimits{}) {
@@ -49,7 +49,7 @@ func TestElectionTimeoutsDiffer(t *testing.T) {
 		t.Error("they would talk to each other")
 	}
 	other = mine
-	other.tuning.SnapshotRate, other.tuning.DisableLeases = mib, true
+	other.tuning.SnapshotRate, other.tuning.Leases = mib, true
 	if mine.network() != other.network() {
 		t.Error("what each node may choose for itself keeps them apart")
 	}

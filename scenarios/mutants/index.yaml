@@ -186,6 +186,8 @@ Failures:
     mutants: [M05.b, M20]
   - rule: A paused or deposed leader's lease runs out.
     mutants: [M77.b, M71.b]
+  - rule: Without leases, a leader that was suspended together with its clocks serves no stale read.
+    mutants: [CL04]
   - rule: A failed write or fsync stops the node.
     mutants: [G48, M43]
     checks: [durable-before-applied, real-files]
@@ -373,8 +375,8 @@ Expiry:
     checks: [keys-expire-on-time]
   - rule: A read that meets a key at its expiry waits for an entry.
     mutants: [G25]
-  - rule: Keys expire by the majority's time if the leader's clock differs by a minute, and at once if most clocks jump together.
-    mutants: [G27, G28]
+  - rule: Keys expire by the majority's time if the leader's clock differs by half a second, and at once if most clocks jump together.
+    mutants: [G27, G28, CL01, CL02, CL03]
   - rule: Hash fields expire by the leader's clock, and an idle leader removes them.
     mutants: [HX01, HX08]
   - rule: An expired field that is still stored stays absent, also when the clocks go back.
@@ -1911,6 +1913,22 @@ Memory and eviction:
   bug: keys expire by the leader's clock, however wrong it is
   scenarios: [expiring-keys]
   checks: [the-majority-keeps-time]
+- id: CL01
+  bug: a leader uses its own clock until that is wrong by a minute
+  scenarios: [expiring-keys]
+  checks: [the-majority-keeps-time]
+- id: CL02
+  bug: an idle leader whose clocks have all jumped expires keys before it has asked for the time
+  package: raft
+  checks: [TestIdleLeaderWhoseClocksAllJumpExpiresNothing]
+- id: CL03
+  bug: a leader takes the delay of a message for an error of its clock
+  package: raft
+  checks: [TestDelaysDoNotMoveTheTime]
+- id: CL04
+  bug: leaders use leases although they are turned off
+  scenarios: [suspended-leaders]
+  checks: [leases-rest-on-loyalty, leases-are-disjoint, linearizability]
 - id: G28
   bug: a leader uses old readings of the other clocks after all clocks have jumped
   scenarios: [expiring-keys]

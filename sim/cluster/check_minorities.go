@@ -31,7 +31,7 @@ const (
 
 // localFaults are the strikes that would have no effect if their target were dead.
 var localFaults = []plan.FaultKind{
-	plan.Crash, plan.Stop, plan.Pause, plan.Stall, plan.SlowNode, plan.Isolate, plan.CutLink, plan.CutPair, plan.Clog, plan.ClogLink,
+	plan.Crash, plan.Stop, plan.Pause, plan.Stall, plan.Suspend, plan.SlowNode, plan.Isolate, plan.CutLink, plan.CutPair, plan.Clog, plan.ClogLink,
 	plan.SlowDisk, plan.StickDisk, plan.ExhaustFiles, plan.FailSync, plan.FailAppend, plan.FailFile, plan.FillDisk, plan.CrowdDisk,
 }
 

@@ -68,6 +68,7 @@ var injectors = map[plan.FaultKind]func(r *run, s *plan.Strike, n actors.NodeID)
 	plan.Stop:             (*run).stop,
 	plan.Pause:            (*run).pause,
 	plan.Stall:            (*run).stall,
+	plan.Suspend:          (*run).suspend,
 	plan.SlowNode:         (*run).slowNode,
 	plan.CrashClient:      (*run).crashClient,
 	plan.CloseClient:      (*run).closeClient,
@@ -332,6 +333,22 @@ func (r *run) pause(_ *plan.Strike, n actors.NodeID) func() {
 func (r *run) stall(s *plan.Strike, n actors.NodeID) func() {
 	r.liftAfter(s.For/2, r.pause(s, n))
 	return r.isolate(s, n)
+}
+
+// suspend stalls a node together with its clocks. A time server corrects the wall clock when the node is reconnected.
+func (r *run) suspend(s *plan.Strike, n actors.NodeID) func() {
+	clock, began := r.world.Clock(n), r.world.Now()
+	wall := clock.Wall()
+	var lost time.Duration
+	r.sampleClocks()
+	r.world.Suspend(n)
+	resume := liftAll(func() {
+		r.sampleClocks()
+		r.world.Resume(n)
+		lost = r.world.Now() - began - clock.Wall().Sub(wall)
+	})
+	r.liftAfter(s.For/2, resume)
+	return liftAll(resume, r.isolate(s, n), r.monitor.inexact(check.Node(n)), func() { r.shiftWall(n, lost) })
 }
 
 // slowFactor is how much slower a slow disk syncs, and a slow node computes.

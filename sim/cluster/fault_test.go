@@ -37,6 +37,7 @@ var effects = map[plan.FaultKind]effect{
 		func(e *sim.Event) bool { return e.Kind == sim.Crashed })},
 	plan.Pause:       {seen: inTurn(kindOf(sim.Paused)(), kindOf(sim.Resumed)())},
 	plan.Stall:       {seen: inTurn(kindOf(sim.Paused)(), kindOf(sim.Resumed)(), lostBy("stall")())},
+	plan.Suspend:     {seen: inTurn(kindOf(sim.Paused)(), kindOf(sim.Resumed)(), kindOf(sim.WallShifted)())},
 	plan.SlowNode:    {seen: slowTurn},
 	plan.CrashClient: {strike: plan.Strike{Target: plan.OnClient(1)}, seen: replaced},
 	plan.CloseClient: {strike: plan.Strike{Target: plan.OnClient(1)}, seen: closed},

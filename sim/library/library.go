@@ -19,7 +19,8 @@ import (
 // after those that have a fixed map.
 var order = []string{
 	"calm", "busy", "pipelines", "deep-pipelines", "lossy-network", "leader-crash", "rolling-crash", "rolling-restart",
-	"long-replays", "slow-starts", "stopped-leaders", "partitioned", "wrong-clocks", "slewed-clocks", "clocks-and-members",
+	"long-replays", "slow-starts", "stopped-leaders", "partitioned", "wrong-clocks", "slewed-clocks", "suspended-leaders",
+	"clocks-and-members",
 	"short-sessions", "torn-disks", "real-files", "long-values", "small-windows", "compacted-logs",
 	"heavy-journals", "slow-captures", "slow-snapshots", "slow-links", "thin-links", "busy-catch-up",
 	"dead-clients", "stalled-disks", "exhausted-files",

@@ -103,7 +103,7 @@ func (d *drawing) drawSizes(s Scenario) {
 	d.plan.Cluster = Cluster{
 		Nodes:      cmp.Or(s.NodesOverride, d.size("nodes", s.Cluster.Nodes)),
 		Partitions: d.size("partitions", s.Cluster.Partitions),
-		Leases:     d.seed.Stream("leases").IntN(4) > 0,
+		Leases:     d.seed.Stream("leases").Chance(s.Cluster.Leases),
 		Auto:       s.Cluster.Auto,
 		Zones:      d.size("zones", s.Cluster.Zones),
 		Fill:       d.size("fill", s.Cluster.Fill),
@@ -384,6 +384,10 @@ func (d *drawing) complete(s *Strike, from *sim.Stream) {
 		s.Grace = s.For / 2
 		if sometimes { // the process may then end before its handover is complete
 			s.Grace = from.Between(0, s.Grace)
+		}
+	case Suspend:
+		if d.plan.Cluster.Leases {
+			s.Kind = Stall
 		}
 	case Isolate:
 		s.Clients = sometimes

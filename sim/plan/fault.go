@@ -86,6 +86,9 @@ const (
 	// Stall pauses a process while it is cut off from the other servers, and resumes it before it is reconnected. The
 	// node then handles the waiting client requests with outdated knowledge.
 	Stall FaultKind = "stall"
+	// Suspend is like Stall, but the node's clocks stop during the pause. Its wall clock is corrected when the strike ends.
+	// Leases are unsafe under this fault, so a scenario draws a stall instead for a plan with leases.
+	Suspend FaultKind = "suspend"
 	// SlowNode makes every call of an actor of a node take a hundred times as long.
 	SlowNode FaultKind = "slow-node"
 	// CrashClient kills a client's process. The outcome of its open calls stays unknown forever. A new process with new
@@ -208,7 +211,7 @@ const (
 
 // kinds lists the kinds in the order in which the documentation lists them.
 var kinds = []FaultKind{
-	Crash, Stop, Pause, Stall, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
+	Crash, Stop, Pause, Stall, Suspend, SlowNode, CrashClient, CloseClient, Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink,
 	SlowDisk, StickDisk, ExhaustFiles, FailSync, FailAppend, FailFile, FailRead, FillDisk, CrowdDisk, Corrupt, CorruptSnapshot, RotSnapshot,
 	Misdirect, LoseLog, LoseSnapshot, Wipe, StaleDisk, JumpClock, DriftClock, Transfer, ChangeMembers,
 	Join, Drain, Remove, Keep, Replace, LoseNode, LoseVolume, ChangeFactor, ChangePartitions, ChangeRules, Upgrade, RollBack, Trial,
@@ -232,7 +235,7 @@ func (s Scenario) Kinds() (asked []FaultKind) {
 // needsPeers reports whether a fault has no effect on a cluster with only one server.
 func (k FaultKind) needsPeers() bool {
 	switch k {
-	case Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink, Stall, Transfer, ChangeMembers:
+	case Isolate, Split, CutLink, CutPair, CutClient, Swizzle, Clog, ClogLink, Stall, Suspend, Transfer, ChangeMembers:
 		return true
 	}
 	return k.DamagesDisk()
@@ -412,7 +415,7 @@ var families = []struct {
 	off        func(*Plan) // removes those conditions from a plan
 }{
 	{name: Crashes, kinds: []FaultKind{Crash, Stop}},
-	{name: Pauses, kinds: []FaultKind{Pause, Stall, SlowNode}, conditions: "slow CPUs",
+	{name: Pauses, kinds: []FaultKind{Pause, Stall, Suspend, SlowNode}, conditions: "slow CPUs",
 		off: func(p *Plan) { p.Machines = nil }},
 	{name: Cuts, kinds: []FaultKind{Isolate, Split, CutLink, CutPair, CutClient, Swizzle}},
 	{name: Packets, conditions: "lost, duplicated, delayed and reordered packets, and high latency between nodes",

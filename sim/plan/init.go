@@ -9,7 +9,7 @@ import (
 )
 
 // initCluster is the cluster that users get when two nodes join the node on which they ran `understudy init`.
-var initCluster = Cluster{Nodes: 3, Partitions: 1, Replication: 3, Leases: true, Auto: true}
+var initCluster = Cluster{Nodes: 3, Partitions: 1, Replication: 3, Auto: true}
 
 // drawsInit reports whether a seed gets [initCluster]. The choice is not random, so that even the first few seeds of a
 // scenario include that cluster. Two of every five seeds get it.
@@ -21,6 +21,7 @@ func (s Scenario) drawsInit(seed sim.Seed) bool {
 // useInitCluster replaces the cluster that was drawn. Changes of the partition count keep their range.
 func (d *drawing) useInitCluster(s Scenario) {
 	d.plan.Cluster = initCluster
+	d.plan.Cluster.Leases = s.Cluster.Leases == 1
 	if !slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Kind == ChangePartitions }) {
 		d.counts = Range{initCluster.Partitions, initCluster.Partitions}
 	}

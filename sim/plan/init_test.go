@@ -11,7 +11,7 @@ import (
 )
 
 func hasInitCluster(p plan.Plan) bool {
-	want := plan.Cluster{Nodes: 3, Partitions: 1, Replication: directory.DefaultReplicas, Leases: true, Auto: true}
+	want := plan.Cluster{Nodes: 3, Partitions: 1, Replication: directory.DefaultReplicas, Auto: true}
 	return p.Cluster == want && p.Elastic.Start == plan.FromInit
 }
 

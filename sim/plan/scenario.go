@@ -60,6 +60,8 @@ type ClusterSize struct {
 	Replication Range `yaml:"replication"` // capped at the number of nodes
 	// Auto lets the cluster choose its partition count and its prefix rules after the start.
 	Auto bool `yaml:"auto"`
+	// Leases is the share of plans whose leaders answer reads by lease. Plans with the default cluster do so only if it is 1.
+	Leases float64 `yaml:"leases"`
 	// Zones, Fill and Large are the ranges of [Cluster.Zones], [Cluster.Fill] and [Cluster.Large].
 	Zones Range `yaml:"zones"`
 	Fill  Range `yaml:"fill"`

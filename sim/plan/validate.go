@@ -71,6 +71,7 @@ func (s Scenario) Validate() error {
 		validateRates(s.Workload.work(), s.Network, Disk{Sync: s.Disk.Sync, Open: s.Disk.Open, Torn: s.Disk.Torn}),
 		validateShare("disk.real", s.Disk.Real),
 		validateShare("absent", s.Absent),
+		validateShare("cluster.leases", s.Cluster.Leases),
 		s.validateLasting(),
 		s.validateEpisodes(),
 		s.Clock.validate(),

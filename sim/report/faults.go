@@ -43,6 +43,7 @@ var faultTexts = map[plan.FaultKind]func(plan.Strike) string{
 		return fmt.Sprintf("packets from %s to node %d were delayed%s", nodeName(s), s.To, during(s))
 	},
 	plan.Stall:           lastingFaultText("%s stalled (paused, then reachable only by clients)"),
+	plan.Suspend:         lastingFaultText("%s suspended (paused with its clocks, then reachable only by clients)"),
 	plan.SlowNode:        lastingFaultText("%s became slow"),
 	plan.SlowDisk:        lastingFaultText("the disk of %s became slow"),
 	plan.StickDisk:       lastingFaultText("the disk of %s hung"),

@@ -167,7 +167,9 @@ func ConditionsOf(p plan.Plan) driver.Conditions {
 	}
 }
 
-func changesClock(s plan.Strike) bool { return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock }
+func changesClock(s plan.Strike) bool {
+	return s.Kind == plan.JumpClock || s.Kind == plan.DriftClock || s.Kind == plan.Suspend
+}
 
 // extraMemoryOf returns [driver.Conditions.ExtraMemoryBytes]. A large server has twice the memory limit.
 func extraMemoryOf(p plan.Plan) int {

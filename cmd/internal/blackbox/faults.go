@@ -127,7 +127,7 @@ func effectsOf(s plan.Strike, address func(node int) string) []driver.Fault {
 		f.Effect = driver.Election
 	case plan.Crash, plan.Stop, plan.RollBack, plan.LoseNode, plan.LoseVolume, plan.Wipe:
 		return onNode(driver.Down, false)
-	case plan.Pause, plan.Stall:
+	case plan.Pause, plan.Stall, plan.Suspend:
 		return onNode(driver.CutOff, true)
 	case plan.Isolate, plan.Clog:
 		return onNode(driver.CutOff, s.Clients)

@@ -150,7 +150,7 @@ func (s settings) validate() error {
 func (s settings) tuning() server.Tuning {
 	t := server.Tuning{
 		IdleTimeout: s.idleTimeout, MaxClients: s.maxClients,
-		Heartbeat: s.heartbeat, DisableLeases: !s.leases, CompactionBytes: s.generation * cli.MiB,
+		Heartbeat: s.heartbeat, Leases: s.leases, CompactionBytes: s.generation * cli.MiB,
 		// In these flags, zero means no drift, no limit and never instead of the default.
 		ClockDrift: cmp.Or(s.drift, math.SmallestNonzeroFloat64), SnapshotRate: cmp.Or(s.rate*cli.MiB, -1),
 		CompareInterval: cmp.Or(s.compare, -1),

@@ -58,9 +58,9 @@ func defaults() settings {
 func (s *settings) add(flags *pflag.FlagSet) {
 	*s = defaults()
 	flags.BoolVar(&s.leases, "leases", s.leases,
-		"serve reads under a leader lease, which relies on clock rates; if false, each batch of reads needs a round trip to a majority")
+		"let leaders answer reads without asking a majority; faster, but reads can be stale if a machine is suspended or its clock drifts")
 	flags.Float64Var(&s.drift, "clock-drift", s.drift,
-		"maximum difference between clock rates, as a fraction; lease reads depend on this bound")
+		"maximum difference between clock rates, as a fraction, that --leases tolerates")
 	flags.DurationVar(&s.election, "election-timeout", s.election, electionUsage+", and is taken from the cluster if not set")
 	s.electionFlag = flags.Lookup("election-timeout")
 	flags.DurationVar(&s.heartbeat, "heartbeat", s.heartbeat, "interval between leader heartbeats")

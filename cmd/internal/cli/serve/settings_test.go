@@ -18,9 +18,9 @@ func TestFlagsReachTuning(t *testing.T) {
 			Heartbeat: 100 * time.Millisecond, ClockDrift: 0.2, SnapshotRate: 64 * cli.MiB, CompactionBytes: 256 * cli.MiB,
 			CompareInterval: cli.Day,
 		},
-		"--leases=false --clock-drift=0.1 --election-timeout=3s --heartbeat=500ms --snapshot-every=8 --snapshot-rate=0 --journal-generation=32 " +
+		"--leases --clock-drift=0.1 --election-timeout=3s --heartbeat=500ms --snapshot-every=8 --snapshot-rate=0 --journal-generation=32 " +
 			"--compare-every=never": {
-			DisableLeases: true, ClockDrift: 0.1, ElectionTimeout: 3 * time.Second, Heartbeat: time.Second / 2,
+			Leases: true, ClockDrift: 0.1, ElectionTimeout: 3 * time.Second, Heartbeat: time.Second / 2,
 			SnapshotBytes: 8 * cli.MiB, SnapshotRate: -1, CompactionBytes: 32 * cli.MiB, CompareInterval: -1,
 		},
 	} {

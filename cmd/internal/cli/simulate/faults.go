@@ -12,6 +12,7 @@ import (
 // faultNouns has a noun for each name under which a report counts faults.
 var faultNouns = map[string]string{
 	"absence": "long node outage", "crash": "crash", "stop": "graceful restart", "pause": "frozen process", "stall": "stalled node",
+	"suspend":   "suspended machine",
 	"slow-node": "slow node", "crash-client": "client crash", "close-client": "client shutdown", "full mailbox": "mailbox overflow",
 
 	"isolate": "node isolation", "split": "network partition", "swizzle": "rolling disconnection",

@@ -31,7 +31,7 @@ var scenarioGroups = []struct {
 	{"Networks and clocks", []string{
 		"lossy-network", "partitioned", "slow-links", "thin-links", "busy-catch-up",
 		"unequal-servers", "wrong-clocks", "slewed-clocks",
-		"clocks-and-members",
+		"suspended-leaders", "clocks-and-members",
 	}},
 	{"Elections and leadership", []string{
 		"deposed-leaders", "returning-leaders", "fallen-leaders", "hand-overs", "deaf-leaders", "dead-successors",
