@@ -31,14 +31,14 @@ type Node struct {
 	work         workLedger
 	joinedAt     time.Duration
 	recovered    bool
-	damaged      bool                        // the journal has lost records at some time, perhaps whole groups
-	newlyDamaged bool                        // this process found the damage
-	stuck        bool                        // the disk does not answer
-	caughtUp     bool                        // it has caught up with all leaders at least once
-	toHost       []raft.GroupID              // groups to host once the journal was read
-	peers        []hostedPeer                // sorted by group
-	removed      []raft.GroupID              // groups from which the replica here was removed
-	quarantined  map[raft.GroupID]raft.Index // the replicas that were quarantined before this process started
+	damaged      bool           // the journal has lost records at some time, perhaps whole groups
+	newlyDamaged bool           // this process found the damage
+	stuck        bool           // the disk does not answer
+	caughtUp     bool           // it has caught up with all leaders at least once
+	toHost       []raft.GroupID // groups to host once the journal was read
+	peers        []hostedPeer   // sorted by group
+	removed      []raft.GroupID // groups from which the replica here was removed
+	quarantined  suspectReplicas
 	groups       addedGroups
 	// owners and leaders are newer than config.Map. Both are replaced, never changed in place, because replies refer to
 	// them.

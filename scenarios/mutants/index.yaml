@@ -667,8 +667,12 @@ Users:
   - rule: Users survive restarts and snapshots, and never go back to an older version.
     mutants: [AC03, AC07, AC09, AC10]
     checks: [users-are-current, recovery]
-  - rule: A starting node serves only once the directory group has confirmed its users.
-    mutants: [AC04, AC05]
+  - rule: A starting node serves only once the directory group or a serving member has confirmed its users.
+    mutants: [AC04, AC05, AC12, AC13]
+  - rule: No port beyond loopback is open without permission, and the secret's hash opens no port.
+    mutants: [AC14, AC15]
+  - rule: The status page shows no key prefixes and no user names.
+    mutants: [AC16]
   - rule: Clients that fetch the map receive no users.
     mutants: [AC06]
   - rule: BCAST names only keys that the current rules permit.
@@ -4994,3 +4998,23 @@ Memory and eviction:
   bug: healing exceeds its limit while the only peer with room has missed a report
   package: kv/internal/placement/planner
   checks: [TestSilentPeerDoesNotLiftTheLimitOfHealing]
+- id: AC12
+  bug: a node that has never seen a user assumes that there are none
+  package: kv/node
+  checks: [TestNodesThatMissedTheFirstUsersDoNotServe]
+- id: AC13
+  bug: a node whose own users are unconfirmed confirms another node's users
+  package: kv/node
+  checks: [TestNodesThatMissedTheFirstUsersDoNotServe]
+- id: AC14
+  bug: a member starts with an open port beyond loopback
+  package: kv/server
+  checks: [TestStartRefusesOpenPorts]
+- id: AC15
+  bug: the peer port accepts a proof that was made from the secret's hash
+  package: actors/tcp
+  checks: [TestHashIsNoProof]
+- id: AC16
+  bug: the status page shows the eviction prefixes and a user's name
+  package: kv/server/admin
+  checks: [TestPageShowsNoPrefixesOrUsers]
