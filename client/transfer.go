@@ -55,9 +55,9 @@ func (c *Client) download(ctx context.Context, key string, w io.Writer) (size in
 // before it writes, so the key keeps its value if r fails or is too long. Beyond 4 MiB, the input waits in a temporary file,
 // or in memory if there is no disk space. Regular files and the readers of packages bytes and strings need no such copy.
 //
-// The write is atomic at every size, as that of [Client.Put] is: other clients see the old value or the whole new one, and so does
-// everyone after a failure. A value that is too long for one command needs feature level 20, and must fit under the memory
-// limit beside the old value. Otherwise the error wraps [ErrNotUpgraded] or [ErrOutOfMemory].
+// The write is atomic at every size. Other clients see the old value or the whole new value, even after a failure. A value that is
+// too long for one command needs feature level 20, and must fit under the memory limit beside the old value. Otherwise the error
+// matches [ErrNotUpgraded] or [ErrOutOfMemory].
 func (c *Client) Upload(ctx context.Context, key string, r io.Reader) (size int64, err error) {
 	c, t := c.startTrace(ctx, "UPLOAD")
 	size, err = c.upload(ctx, key, r)
@@ -151,8 +151,8 @@ func explainDraftFailure(failure *Error, size int64, isLast bool) error {
 		failure.Code = Unavailable
 	}
 	if errors.Is(failure, ErrOutOfMemory) {
-		failure.Err = fmt.Errorf("the new value of %.1f MiB does not fit beside the old value and the other keys; "+
-			"delete keys first, or raise --max-memory: %w", float64(size)/(1<<20), failure.Err)
+		failure.Err = replyError(fmt.Sprintf("OOM the new value of %.1f MiB does not fit beside the old value and the other keys: "+
+			"delete keys first, or raise --max-memory", float64(size)/(1<<20)))
 	}
 	return failure
 }

@@ -54,7 +54,7 @@ func (ds *drafts) remove(i int) *draft {
 
 // take removes and returns the draft that an operation names, or nil.
 func (ds *drafts) take(o *Op) *draft {
-	i := slices.IndexFunc(ds.list, func(d *draft) bool { return d.id == o.Version && d.db == o.DB && bytes.Equal(d.key, o.Key) })
+	i := slices.IndexFunc(ds.list, func(d *draft) bool { return d.id == o.draftID() && d.db == o.DB && bytes.Equal(d.key, o.Key) })
 	if i < 0 {
 		return nil
 	}
@@ -86,6 +86,11 @@ func WriteDraftOp(key []byte, id uint64, b []byte, offset, length int64) Op {
 // DropDraftOp returns the [DropDraft] for a draft.
 func DropDraftOp(key []byte, id uint64) Op { return Op{Kind: DropDraft, Key: key, Version: id} }
 
+func (o *Op) draftID() uint64 { return o.Version }
+
+// draftPosition returns the offset of a [WriteDraft], and the length of the whole value.
+func (o *Op) draftPosition() (offset, length int) { return int(o.Offset), int(o.Until) }
+
 // DraftID returns the ID in the result of a [WriteDraft].
 func (r *Result) DraftID() uint64 { return uint64(r.Number) }
 
@@ -103,21 +108,22 @@ func (o *Op) isValidDraftWrite() bool {
 // writeDraft runs a [WriteDraft]. It cannot be undone, so it checks the memory limit first.
 func (s *Store) writeDraft(o *Op) Result {
 	d := s.drafts.take(o)
-	if o.Offset == 0 {
+	offset, length := o.draftPosition()
+	if offset == 0 {
 		d = &draft{id: s.stamp, db: o.DB, key: bytes.Clone(o.Key)}
 	}
-	if d == nil || int64(d.length()) != o.Offset {
+	if d == nil || d.length() != offset {
 		return Result{Code: Mismatch}
 	}
 	old := s.inspect(o.Key)
-	if !s.fitsBeside(old, int(o.Until)) {
+	if !s.fitsBeside(old, length) {
 		return Result{Code: OutOfMemory}
 	}
 	for chunk := range slices.Chunk(o.Value, DraftUnitBytes) {
 		s.copied(len(chunk))
 		d.chunks = append(d.chunks, bytes.Clone(chunk))
 	}
-	if o.Offset+int64(len(o.Value)) < o.Until {
+	if offset+len(o.Value) < length {
 		d.writtenAt = s.clock
 		s.drafts.add(d)
 		return Result{Code: OK, Number: int64(d.id), Version: s.versionOf(old)}

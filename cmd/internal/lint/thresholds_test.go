@@ -28,7 +28,8 @@ var unscaled = map[string]string{
 		parser.MaxInlineBytes resp.MaxNameBytes parser.MaxSkippedBytes parser.loginArguments parser.guestArguments parser.loginBulkBytes
 		resp.maxBlockingBytes resp.maxKeysBytes resp.maxPrefixes resp.maxPushBytes resp.maxSubscriptionBytes
 		resp.maxSubscriptions resp.maxEventSubscriptions router.maxAdminCalls router.maxCalls router.maxConditionBytes router.maxWaiterKeys
-		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode coordinator.maxUserUploads store.MaxAllowance`,
+		raft.maxQuestions snapshot.maxUploads snapshot.maxUploadsPerNode coordinator.maxUserUploads store.MaxAllowance
+		store.MaxLongBytes store.draftTimeout`,
 	"a smaller value would weaken a documented guarantee": `
 		store.MaxCensusBytes store.MaxTimeLead store.maxGrownPageBytes pubsub.MaxCensusBytes published.maxPartitions waitlist.maxUnusedSweeps`,
 	"it is part of a format or of the protocol": `
