@@ -191,6 +191,7 @@ func addMetadata(report *backupReport, encoded []byte) (users []byte, known bool
 	var m archivedMetadata
 	if json.Unmarshal(encoded, &m) != nil {
 		report.warn("the users and settings of that moment are not in the archive")
+		report.UsersUnsaved = true
 		return nil, false
 	}
 	report.Users, report.Level, report.Nodes, report.Settings = m.Users, m.Level, m.Nodes, m.Settings
