@@ -44,6 +44,8 @@ Consistency:
     mutants: [GC02, GC03]
   - rule: An upload whose input breaks off keeps the old value.
     mutants: [GC01]
+  - rule: An unfinished upload is invisible, must fit beside the old value, and is freed when its client has died.
+    mutants: [UD01, UD02, UD03]
   - rule: No logged result depends on a replica's estimate of a key's use.
     mutants: [HK01]
   - rule: A change in place does not show in a rollback, a copy, a snapshot or an earlier result.
@@ -642,6 +644,12 @@ Rounds:
 Backups:
   - rule: A backup holds exactly the entries and the decided rounds up to its cut.
     mutants: [BK01, BK02, BK03, BK04, BK06]
+  - rule: A much smaller backup does not displace the last good backup.
+    mutants: [RB01]
+  - rule: A plain restore brings the users and settings back.
+    mutants: [RB02]
+  - rule: An import replaces each key atomically, and does not call missing data complete.
+    mutants: [RB03, RB04]
   - rule: A backup holds everything that was committed before it began.
     mutants: [BK05]
   - rule: A snapshot is a whole backup only if it is new enough, and is streamed without loss.
@@ -4932,6 +4940,36 @@ Memory and eviction:
   bug: a client logs in with its first password for ever
   package: client
   checks: [TestRunningClientTakesNewPassword]
+
+# Uploads and restores
+- id: UD01
+  bug: the draft of a dead client stays for ever
+  package: kv/store
+  checks: [TestDeadDraftIsFreed]
+- id: UD02
+  bug: a draft fills the memory although it cannot fit beside the old value
+  package: kv/store
+  checks: [TestDraftMustFitBesideTheOldValue]
+- id: UD03
+  bug: a draft replaces the value before it is complete
+  package: kv/store
+  checks: [TestDraftIsInvisibleUntilComplete]
+- id: RB01
+  bug: an empty backup overwrites the last good file
+  package: cmd/internal/cli/migrate
+  checks: [TestBackup]
+- id: RB02
+  bug: a plain restore ignores the users and settings beside the backup
+  package: cmd/internal/cli/migrate
+  checks: [TestPlainRestoreProtectsTheKeys]
+- id: RB03
+  bug: an import replaces a large key in pieces
+  package: kv/importer
+  checks: [TestLargeKeysAreReplacedAtomically]
+- id: RB04
+  bug: an import is complete although its source lacks data
+  package: cmd/internal/cli/migrate
+  checks: [TestImportCommand]
 
 # Long keys
 - id: KY01
