@@ -17,10 +17,11 @@ import (
 )
 
 // The versions that release 0.7 had. Its packages were named 0.0.0+TIME.COMMIT.
-const releasedVersion, releasedChart = "0.7.0", "1.1.0"
+const releasedVersion, releasedChart = "0.8.0", "1.2.0"
 
 func versionNumbers(t *testing.T, version string) (numbers []int) {
 	t.Helper()
+	version = strings.TrimSuffix(version, "-dev") // between two releases
 	if !regexp.MustCompile(`^\d+\.\d+\.\d+$`).MatchString(version) {
 		t.Fatalf("version %q is not of the form 1.2.3", version)
 	}

@@ -105,7 +105,7 @@ func (r *run) connectUsers(n actors.NodeID, c *node.Config) {
 
 // othersThan returns the latest process of each server except n.
 func (w *usersWatch) othersThan(n actors.NodeID) (others []*usersProcess) {
-	for _, id := range slices.Sorted(maps.Keys(w.processes)) {
+	for _, id := range slices.Sorted(maps.Keys(w.processes)) { // any order: the keys are sorted
 		if id != n {
 			others = append(others, w.processes[id])
 		}

@@ -68,7 +68,7 @@ func TestExemptionsAreWellFormed(t *testing.T) {
 		t.Fatal(err)
 	}
 	checks, _, _ := strings.Cut(string(page), "\n## Exemptions\n")
-	name, section := regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`), regexp.MustCompile(`^([a-z/-]+\.md#[a-z0-9-]+)?$`)
+	name, section := regexp.MustCompile(`^[a-z]+(-[a-z]+)*$`), regexp.MustCompile(`^(([a-z/-]+|\.\./CHANGELOG)\.md#[a-z0-9-]+)?$`)
 	seen := map[string]bool{}
 	for _, row := range slices.Concat(exempt.Rows(false), exempt.Rows(true)) {
 		if !name.MatchString(row.Name) || seen[row.Name] {
