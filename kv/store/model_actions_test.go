@@ -188,6 +188,26 @@ func (r *modelRun) retryRefusals() {
 	r.append(g, modelEntry{encoded: encoded, command: c})
 }
 
+// writeDraft writes a value of several units between other actions and under limits. It drops a draft that was refused.
+func (r *modelRun) writeDraft() {
+	key, value := []byte(modelPrefix+"draft"), []byte(r.text(2*DraftUnitBytes+r.IntN(3)))
+	var id uint64
+	for at := 0; at < len(value); at += DraftUnitBytes {
+		o := WriteDraftOp(key, id, value[at:min(at+DraftUnitBytes, len(value))], int64(at), int64(len(value)))
+		reply := r.sendTo(r.home(o), Command{Ops: []Op{o}, Large: true}, r.OneIn(3))
+		if reply.Verdict != Applied || reply.Results[0].Code != OK {
+			r.send(Command{Ops: []Op{DropDraftOp(key, id)}})
+			return
+		}
+		id = reply.Results[0].DraftID()
+		if at+DraftUnitBytes < len(value) {
+			r.interleave(4)
+		} else if string(plainValueOf(r.home(o).reference, 0, key).text) != string(value) {
+			r.fail("the draft has left a wrong value")
+		}
+	}
+}
+
 // holdLongReply begins a snapshot while a session remembers a reply that shares the memory of an element.
 func (r *modelRun) holdLongReply() {
 	key, element := modelPrefix+"long", r.text(r.near(r.scale.Bytes(longStringBytes)))

@@ -126,6 +126,9 @@ func (r *modelRun) run() {
 		r.compactTable()
 	}
 	r.retryRefusals()
+	if r.seed%3 == 0 {
+		r.writeDraft()
+	}
 	for _, g := range r.groups {
 		g.compareStates(true)
 		g.compareStreams()
