@@ -219,6 +219,7 @@ type Actor struct {
 	mirrors         list[*Mirror]
 	waiting         waitingLoad
 	service         serviceState
+	delays          delays
 	masterEpochs    masterEpochs
 	counts          countState
 	waits           waitMeter
@@ -378,6 +379,7 @@ func (a *Actor) destinations() []*partition {
 func (a *Actor) Flush(ctx actors.Context) {
 	a.now = ctx.Now()
 	a.timers.advance(ctx, a.now)
+	a.withdrawAbandoned()
 	a.refreshMap(ctx)
 	a.verifyTokens(ctx)
 	a.startMirrors()

@@ -56,6 +56,9 @@ type Call struct {
 	Linearizable bool
 	// NeedsService makes the call fail at once while its node is [Service.OutOfService]. Block implies that.
 	NeedsService bool
+	// HasLeft, unless nil, reports whether the client of a write has closed its connection. It is asked after a failure has delayed
+	// calls, and must not block. If it reports true, the call fails with [ErrAbandoned] unless it has run. A series must not have it.
+	HasLeft func() bool
 	// MasterEpoch, unless zero, is the [ring.Map.MasterEpoch] under which the Sentinel master has received the call. Once the
 	// call has results, no call with a lower epoch changes its keys. Such a call fails with [ErrFenced]. Session reads do not
 	// give that guarantee.
@@ -129,6 +132,7 @@ type callState struct {
 	layout    uint64      // the number of the layout that has determined its home
 	write     bool
 	abandoned bool // its client has closed the connection: see abandon.go
+	withdrawn bool // it must not be started again: see abandon.go
 	bytes     int  // the size of its keys and values
 	args      int  // the number of arguments in its Redis commands
 	deadline  timer

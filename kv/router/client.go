@@ -80,6 +80,7 @@ type Client struct {
 	scale   scale.Percent
 	waits   func() waits.Tallies // of the actor
 	written *watermark           // of the actor
+	delays  *delays              // of the actor
 
 	visit   func(post func()) // runs the actor on the caller's goroutine; nil unless the client has its own engine
 	callers atomic.Int64      // the goroutines in RunAll
@@ -172,7 +173,7 @@ func (c *Client) start(ctx context.Context, config ActorConfig) (*Client, error)
 		c.wake(first)
 	}
 	actor = NewActor(config)
-	c.waits, c.written = actor.Waits, &actor.written
+	c.waits, c.written, c.delays = actor.Waits, &actor.written, &actor.delays
 	c.actor = c.host.Spawn(cmp.Or(c.actor.Name, newActorName()), actor)
 	c.queue.send = func(m actors.Message) { c.host.Send(c.actor, m) }
 	select {

@@ -25,9 +25,9 @@ var inheritedBy = [childRoleCount]string{
 var neverInherited = map[string]string{
 	"it describes the call's own operations":          "Ops Assumes Series Block Repeats bytes args prepared",
 	"it has done its work before there is a child":    "ByPartition Imports Unreserved",
-	"it leads to whoever has made the call":           "Done NeedsRoom NeedsDivision Parked Popping client whole ticket kind noticeID",
+	"it leads to whoever has made the call":           "Done NeedsRoom NeedsDivision Parked Popping HasLeft client whole ticket kind noticeID",
 	"it is an outcome":                                "Results Stamp Followed Contended Err Errs Repeated attempts changedAt",
-	"it says where the call is":                       "actor stage queue dependent partition streamPlace request",
+	"it says where the call is":                       "actor stage queue dependent partition streamPlace request withdrawn",
 	"it belongs to the call's own waits":              "deadline blockedAt obstacle extensions waitReason announcements",
 	"it is a lesson from the call's earlier requests": "unbatched bounced withScripts inRound lackingBytes unreservedBytes",
 	"it leads to what runs on the call's behalf":      "batch fanOut waiter upload singles counted",

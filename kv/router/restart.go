@@ -48,13 +48,19 @@ const (
 	batchFenced
 	// batchDenied: another member of the call's batch was [store.Denied]. Every copy was refused, or the serial was voided.
 	batchDenied
+	// withdrawn: the client of the call has left, and the serial was voided.
+	withdrawn
 )
 
 // restart gives up the request of a call, and queues the call for a new one. The call keeps its deadline and its place
-// in its stream. It never keeps its serial.
+// in its stream. It never keeps its serial. A call that was withdrawn ends instead.
 func (a *Actor) restart(c *Call, why restartReason) {
 	a.endRequest(c)
 	c.request = request{}
+	if c.withdrawn {
+		a.fail(c, ErrAbandoned)
+		return
+	}
 	switch why {
 	case limitReached:
 		c.bounced = true
@@ -112,6 +118,8 @@ func (c *Call) restartReason(results []store.Result) restartReason {
 	switch {
 	case c.isBatch(): // each member has a reason of its own
 		return noRestart
+	case c.withdrawn && len(results) == 0:
+		return withdrawn
 	case c.outgrowsSeries(results):
 		return limitReached
 	case c.needsCoordinator(results):

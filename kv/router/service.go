@@ -66,7 +66,7 @@ type serviceState struct {
 	changed     func(Service) // nil unless the service is watched
 	always      bool
 	popsAfter   time.Duration // see [Actor.popsAfter]
-	dependents  list[*Call]   // the calls that fail when the service ends, the oldest first
+	dependents  list[*Call]   // the calls that depend on the service or have [Call.HasLeft], the oldest first
 	checkedAt   time.Duration
 	cutTime     time.Duration
 	outages     int        // how often cuts have ended the service since cutTime was last zero
@@ -129,6 +129,7 @@ func (a *Actor) checkService(unreachable []actors.NodeID) {
 	next.OutOfService = atLimit || s.outages > 1 || next.Flapping || a.now < s.wakingUntil
 	if next.CutOff || elapsed >= minStall {
 		s.calmAt = a.now + troubleTime
+		a.noteDelay()
 		a.cancelAbandoned()
 	}
 	next.Troubled = a.now < s.calmAt
@@ -148,7 +149,13 @@ func (a *Actor) cancelDependents(cause error, chosen func(*Call) bool) {
 	for k := a.service.dependents.last; k != nil; {
 		c := k.value
 		k = k.prev
+		if !c.dependsOnService() {
+			continue
+		}
 		if chosen(c) {
+			if c.HasLeft != nil && c.stage == batched && c.batch.session != nil {
+				c.batch.void() // or the pop would be sent again with the other members
+			}
 			a.cancel(c, cause)
 			continue
 		}
@@ -163,9 +170,9 @@ func (a *Actor) cancelDependents(cause error, chosen func(*Call) bool) {
 // dependsOnService reports whether c fails while the node is out of service.
 func (c *Call) dependsOnService() bool { return c.Block || c.NeedsService }
 
-// addDependent makes a call that depends on the node's service fail when that service ends.
+// addDependent lists a call that fails when the node's service ends, or when its client has left.
 func (a *Actor) addDependent(c *Call) {
-	if c.dependsOnService() {
+	if c.dependsOnService() || c.HasLeft != nil {
 		c.dependent.value = c
 		a.service.dependents.pushBack(&c.dependent)
 	}

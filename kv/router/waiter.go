@@ -230,8 +230,12 @@ func (w *waiter) over() bool { return w.unblocked || (w.parked && w.call.actor.n
 func (w *waiter) advance() {
 	a := w.call.actor
 	if w.pop != nil {
-		if w.over() && w.pop.failureCode() == Unavailable {
+		switch {
+		case !w.over():
+		case w.pop.failureCode() == Unavailable:
 			a.finish(w.pop, nil)
+		case w.pop.ticket == nil && w.pop.session != nil: // it went to the coordinator; preparePop voids the other pops
+			w.pop.void()
 		}
 		return
 	}

@@ -54,3 +54,21 @@ func TestSpanningPopWithoutAnElementKeepsItsPlace(t *testing.T) {
 	s.expectSteps(message.Leave)
 	s.expectCode(0, c)
 }
+
+func TestSpanningPopOfAClientThatHasLeftIsVoided(t *testing.T) {
+	s := newNewestHarness(t, 2)
+	c := s.submit(&Call{Ops: []store.Op{store.DoOp(bytes.Fields([]byte("blmove a b left right 0")))}, Block: true})[0]
+	ticket := s.expectSteps(message.Join)[0]
+	s.respond(ticket, message.Response{Outcome: message.Ready, Place: 7})
+	pop := s.request()
+	s.deliver(self.Node, Unblock{c})
+	s.turnDown(pop, message.NotLeader, 2)
+	again := s.request()
+	if len(again.Ops) != 0 {
+		t.Fatalf("the new coordinator got %v", again)
+	}
+	s.apply(again)
+	if codeOf(t, c) != 0 || c.Results[0].Code != store.Absent {
+		t.Errorf("the call has ended with %v and %v", c.Results, c.Err)
+	}
+}
