@@ -47,6 +47,8 @@ type Message struct {
 	Channel, Payload []byte
 	// Local marks a message from [Hub.PublishLocally], which no client can have sent.
 	Local bool
+	// LoggedBy is the node that led the message's partition when the message was published, or zero if that is uncertain.
+	LoggedBy actors.NodeID
 }
 
 // A Receiver takes what arrives for one [Conn]. Its methods and the done functions of the Conn's requests are called

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -48,6 +49,7 @@ type cursor struct {
 	leader    actors.NodeID // the node that last answered a read, or zero
 	relayTo   actors.NodeID // the real leader if the node in leader only relays, and otherwise zero
 	triedAt   time.Duration // when the real leader was last tried
+	foundAt   raft.Stamp    // the stamp of the read that has found the leader
 	searching bool
 	askedAt   time.Duration // when the leader was asked for a batch, if asked is set
 	asked     bool
@@ -68,6 +70,7 @@ type cursor struct {
 	// These fields are for a feed of messages: see order.go.
 	pending      []store.Event // the rest of the last batch
 	pendingSince time.Duration // when it last took a batch or delivered an event
+	loggedBy     actors.NodeID // the [Message.LoggedBy] of that batch
 	selection    uint64        // the [wire.FeedBatch.Selection] of that batch
 	delivered    raft.Stamp    // no message up to this stamp is still to be delivered
 	nextRound    store.StepID  // no message of a round before this one is still to be delivered
@@ -294,7 +297,7 @@ func (a *Actor) receiveSearch(ctx actors.Context, from actors.Ref, r message.Res
 	if from.Node != c.leader {
 		c.known = 0
 	}
-	c.leader, c.relayTo, c.searching = from.Node, 0, false
+	c.leader, c.relayTo, c.foundAt, c.searching = from.Node, 0, r.Stamp, false
 	if relayed {
 		c.relayTo, c.triedAt = actors.NodeID(r.Leader), a.now
 	}
@@ -381,6 +384,10 @@ func (a *Actor) receiveMessages(ctx actors.Context, c *cursor, m wire.FeedBatch,
 			a.loseNotifications(c.feed.Partition)
 		}
 		c.counted, c.positions, c.selection = m.From, m.Positions, m.Selection
+		c.loggedBy = 0
+		if m.First > c.foundAt {
+			c.loggedBy = cmp.Or(c.relayTo, c.leader)
+		}
 		a.accept(ctx, c, m.Events)
 	}
 }

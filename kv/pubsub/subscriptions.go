@@ -130,7 +130,7 @@ func (a *Actor) deliver(c *cursor, e *store.Event) (receivers uint64) {
 		return 0
 	}
 	if e.Kind != store.ShardPublished {
-		return a.deliverToChannel(e.Name, Message{Payload: e.Payload})
+		return a.deliverToChannel(e.Name, Message{Payload: e.Payload, LoggedBy: c.loggedBy})
 	}
 	sub := a.subscriptions[Shard].byName[e.Name]
 	if sub == nil {

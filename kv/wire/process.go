@@ -26,6 +26,8 @@ type ProcessStatus struct {
 	OutOfService bool
 	// StrictCluster reports that the node runs with --cluster-mode strict.
 	StrictCluster bool
+	// HasClusterClients reports that a Redis client has recently asked the node for the masters of the slots.
+	HasClusterClients bool
 	// DirectoryDeleted reports that the node's logs were deleted or moved, so that its writes are not durable.
 	DirectoryDeleted bool
 	// MissingFile is the path of a file that was deleted from the data directory, and that the next start would need.
@@ -65,6 +67,7 @@ func (s ProcessStatus) AppendTo(b []byte) []byte {
 	b = field.AppendBytes(b, 5, []byte(s.SecretUser))
 	b = field.AppendBool(b, 20, s.OutOfService)
 	b = field.AppendBool(b, 21, s.StrictCluster)
+	b = field.AppendBool(b, 22, s.HasClusterClients)
 	b = field.AppendBytes(b, 10, []byte(s.MissingFile))
 	b = field.AppendBytes(b, 11, []byte(s.Credentials.Rejected))
 	b = field.AppendNumber(b, 12, s.Credentials.CertificateExpiry)
@@ -106,6 +109,8 @@ func readProcess(outer *field.Reader) (s ProcessStatus) {
 			s.OutOfService = d.Bool()
 		case 21:
 			s.StrictCluster = d.Bool()
+		case 22:
+			s.HasClusterClients = d.Bool()
 		case 10:
 			s.MissingFile = string(d.Bytes())
 		case 11:

@@ -133,7 +133,8 @@ func (g *growthCluster) routes(ctx context.Context, c growthCase) (routes []rout
 	return routes, nodeConnections * len(g.Commands), err
 }
 
-// connect opens a Redis connection. With a route that has keys, it acts as a cluster client.
+// connect opens a Redis connection. With a route that has keys, it sends each command to its leader, as a cluster client does in
+// strict mode.
 func (g *growthCluster) connect(ctx context.Context, l growthLoad, r route, queue []string) (exchange, error) {
 	c, err := processes.DialAs(ctx, r.address, g.TLS, nil)
 	if err != nil {
@@ -149,9 +150,6 @@ func (g *growthCluster) connect(ctx context.Context, l growthLoad, r route, queu
 	if l.queues > 0 {
 		call := commandOf(slices.Concat([]string{"EVALSHA", queueScript.Hash(), fmt.Sprint(len(queue))}, queue, []string{string(value)})...)
 		return func() error { return send(call) }, send(commandOf("SCRIPT", "LOAD", jobScript))
-	}
-	if r.keys != nil {
-		_, err = c.Ask("CLUSTER NODES")
 	}
 	if l.limiter {
 		err = c.Do(commandOf("SCRIPT", "LOAD", limiterScript), 1)

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -196,6 +197,9 @@ type slotOwners struct {
 // clusterNodes sends CLUSTER NODES on a separate connection, because that command makes a connection receive MOVED
 // replies afterwards.
 func (t *target) clusterNodes(ctx context.Context) (*slotOwners, error) {
+	if t.cluster != nil {
+		return ownersOf(ctx, t.cluster)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c, err := processes.DialAs(ctx, t.addresses[0], t.tls, t.password)
@@ -207,6 +211,27 @@ func (t *target) clusterNodes(ctx context.Context) (*slotOwners, error) {
 		return nil, err
 	}
 	return parseClusterNodes(text, t.addresses[0])
+}
+
+// ownersOf returns what CLUSTER NODES reports in strict mode. In the default mode, that command names only one master.
+func ownersOf(ctx context.Context, cluster *processes.Cluster) (*slotOwners, error) {
+	c, err := cluster.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	w := observer{cluster: cluster, client: c}
+	nodes, v, m := &slotOwners{}, w.views(ctx), c.Map()
+	for _, i := range slices.Sorted(maps.Keys(v)) {
+		nodes.addresses = append(nodes.addresses, cluster.Redis[i])
+	}
+	for p := range m.Partitions() {
+		leader := v.leader(p)
+		for first, last := m.SlotsOf(p); leader >= 0 && first <= last; first++ {
+			nodes.leaders[first] = cluster.Redis[leader]
+		}
+	}
+	return nodes, nil
 }
 
 // parseClusterNodes parses the reply to CLUSTER NODES from the node at the address asked.

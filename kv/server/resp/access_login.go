@@ -225,7 +225,7 @@ func (r *request) encodeHello(version int64) {
 	w.Integer(int64(r.conn.id))
 	w.Text("mode")
 	w.Text(r.conn.mode())
-	if r.conn.atReplicaPort() || (r.conn.followsRedirects() && r.conn.atStandby(r.conn.server.config.Store.Map())) {
+	if r.conn.atReplicaPort() || (r.conn.followsRedirects() && r.conn.atStandby(r.conn.server.slotMap())) {
 		w.Text("role")
 		w.Text("replica")
 	} else if r.conn.port != sentinelPort {

@@ -12,7 +12,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/redis"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -61,19 +60,6 @@ func (c *conn) include(l *location, slot uint16) (problem string) {
 	return ""
 }
 
-// leaderOf returns the node that leads a slot, according to the map.
-func leaderOf(m wire.ClusterMap, slot uint16) (ring.Member, bool) {
-	if m.Partitions() == 0 {
-		return ring.Member{}, false
-	}
-	p := m.Partition(slot)
-	if p >= len(m.Leaders) || m.Leaders[p] == 0 {
-		return ring.Member{}, false
-	}
-	leader, known := m.Member(m.Leaders[p])
-	return leader, known && !leader.Down
-}
-
 // endpoint returns the host and port at which this client should reach a node's address. If this node listens on all
 // addresses, the host is the one that the client connected to. For other such nodes it is empty.
 func (c *conn) endpoint(id ring.NodeID, address string) (host, port string) {
@@ -102,7 +88,7 @@ type slotRange struct {
 }
 
 // slotRanges returns all slots that have a master, with the replicas that a function names for their partition.
-func slotRanges(m wire.ClusterMap, replicasOf func(p int) []ring.NodeID) (list []slotRange) {
+func slotRanges(m slotMap, replicasOf func(p int) []ring.NodeID) (list []slotRange) {
 	for p := range m.Partitions() {
 		master, known := masterOf(m, p)
 		if !known {
@@ -119,27 +105,8 @@ func slotRanges(m wire.ClusterMap, replicasOf func(p int) []ring.NodeID) (list [
 	return list
 }
 
-// masterOf returns the node that leads a partition, or else the first node that holds it and serves Redis clients. If
-// all of them are down it returns any other node, because libraries give up on a cluster in which a slot has no master.
-func masterOf(m wire.ClusterMap, p int) (ring.Member, bool) {
-	serves := func(member ring.Member) bool { return member.Redis != "" && !member.Down }
-	nodes := m.Holders(p)
-	if p < len(m.Leaders) && m.Leaders[p] != 0 {
-		nodes = append([]ring.NodeID{m.Leaders[p]}, nodes...)
-	}
-	for _, id := range nodes {
-		if member, known := m.Member(id); known && serves(member) {
-			return member, true
-		}
-	}
-	if i := slices.IndexFunc(m.Members, serves); i >= 0 {
-		return m.Members[i], true
-	}
-	return ring.Member{}, false
-}
-
 // rangesByLeader returns the slots of each node.
-func rangesByLeader(m wire.ClusterMap) map[ring.NodeID][]slotRange {
+func rangesByLeader(m slotMap) map[ring.NodeID][]slotRange {
 	led := map[ring.NodeID][]slotRange{}
 	for _, s := range slotRanges(m, func(int) []ring.NodeID { return nil }) {
 		led[s.master.ID] = append(led[s.master.ID], s)
@@ -149,9 +116,11 @@ func rangesByLeader(m wire.ClusterMap) map[ring.NodeID][]slotRange {
 
 // requireMap returns the map. From now on the client is sent MOVED, because it is cluster-aware. If there is no map
 // yet, it replies with an error and reports false.
-func (r *request) requireMap() (wire.ClusterMap, bool) {
+func (r *request) requireMap() (slotMap, bool) {
+	s := r.conn.server
 	r.conn.clusterAware.Store(true)
-	m := r.conn.server.config.Store.Map()
+	s.clusterClientAt.Store(int64(s.uptime()))
+	m := s.slotMap()
 	if m.Partitions() == 0 {
 		r.failWithoutMap()
 		return m, false
@@ -193,7 +162,7 @@ func (r *request) encodeSlotNode(id ring.NodeID, address, name string) {
 
 // CLUSTER SHARDS
 //
-// A shard is a node with all slots that it leads, which may be none, and the replicas that CLUSTER SLOTS lists for
+// A shard is a master with all its slots, which may be none, and the replicas that CLUSTER SLOTS lists for
 // them. Libraries allow only one shard for each master.
 func clusterShards(r *request) {
 	m, ok := r.requireMap()
@@ -202,7 +171,9 @@ func clusterShards(r *request) {
 	}
 	led, masters := rangesByLeader(m), pairReplicas(m)
 	shared := sharedSlots(r.conn.listedRanges(m, masters))
-	members := slices.DeleteFunc(slices.Clone(m.Members), func(m ring.Member) bool { return m.Redis == "" || masters.isStandby(m) })
+	members := slices.DeleteFunc(slices.Clone(m.Members), func(member ring.Member) bool {
+		return member.Redis == "" || !m.listsAsMaster(member, masters)
+	})
 	w := &r.out
 	w.Array(len(members))
 	for _, member := range members {
@@ -254,30 +225,38 @@ func (r *request) encodeShardNode(member ring.Member, address, name, role string
 
 // CLUSTER NODES
 //
-// Every node but a standby is a master, with the slots that it leads. A replica port has a line of its own.
+// The masters come first, with their slots. A replica port has a line of its own.
 func clusterNodes(r *request) {
 	m, ok := r.requireMap()
 	if !ok {
 		return
 	}
-	c, led, masters := r.conn, rangesByLeader(m), r.conn.clusterPairing(m)
-	var b strings.Builder
+	r.out.Verbatim(strings.Join(r.conn.nodeLines(m), "\n") + "\n")
+}
+
+func (c *conn) nodeLines(m slotMap) (lines []string) {
+	led, masters := rangesByLeader(m), c.clusterPairing(m)
 	for _, member := range m.Members {
-		if masters.isStandby(member) {
+		if !m.listsAsMaster(member, masters) {
 			continue
 		}
-		b.WriteString(c.nodeLine(m, member, member.Redis, nodeName(member.ID), "master", "-"))
+		words := []string{c.nodeLine(m, member, member.Redis, nodeName(member.ID), "master", "-")}
 		for _, slots := range led[member.ID] {
-			b.WriteString(" " + slots.String())
+			words = append(words, slots.String())
 		}
-		b.WriteByte('\n')
+		lines = append(lines, strings.Join(words, " "))
 	}
 	for _, member := range m.Members {
 		if master, listed := masters[member.ID]; listed {
-			b.WriteString(c.replicaLine(m, member, master) + "\n")
+			lines = append(lines, c.replicaLine(m, member, master))
 		}
 	}
-	r.out.Verbatim(b.String())
+	// A Redis port that no other node lists must still find itself.
+	self, _ := m.Member(c.server.config.Self)
+	if master, follows := c.followedMaster(m, masters); follows && !c.atReplicaPort() && !masters.isStandby(self) {
+		lines = append(lines, c.nodeLine(m, self, self.Redis, nodeName(self.ID), "slave", nodeName(master.ID)))
+	}
+	return lines
 }
 
 // CLUSTER REPLICAS node-id, CLUSTER SLAVES node-id
@@ -305,13 +284,13 @@ func clusterReplicas(r *request) {
 	writeTexts(&r.out, lines...)
 }
 
-func (c *conn) replicaLine(m wire.ClusterMap, member, master ring.Member) string {
+func (c *conn) replicaLine(m slotMap, member, master ring.Member) string {
 	address, name := asReplica(member)
 	return c.nodeLine(m, member, address, name, "slave", nodeName(master.ID))
 }
 
 // nodeLine returns a line of CLUSTER NODES, without the slots.
-func (c *conn) nodeLine(m wire.ClusterMap, member ring.Member, address, name, flags, master string) string {
+func (c *conn) nodeLine(m slotMap, member ring.Member, address, name, flags, master string) string {
 	host, port := c.endpoint(member.ID, address)
 	_, peerPort, _ := net.SplitHostPort(member.Address)
 	myself := nodeName(member.ID)
@@ -348,11 +327,11 @@ func portNumber(port string) int64 {
 // The state is ok once there is a map, even if this node does not know the leaders of some slots. It does not need to
 // know them, and libraries give up on a cluster that is not ok. Such slots are counted as pfail, possibly failing.
 func clusterInfo(r *request) {
-	m := r.conn.server.config.Store.Map()
+	m := r.conn.server.slotMap()
 	led, leading := 0, map[ring.NodeID]bool{}
 	for p := range m.Partitions() {
 		first, last := m.SlotsOf(p)
-		if leader, known := leaderOf(m, first); known {
+		if leader, known := leaderOf(slotMap{ClusterMap: m.ClusterMap}, first); known {
 			led += int(last) - int(first) + 1
 			leading[leader.ID] = true
 		}
@@ -364,11 +343,9 @@ func clusterInfo(r *request) {
 	if m.Partitions() == 0 {
 		assigned = 0
 	}
-	known, masters := len(m.Members), r.conn.clusterPairing(m) // the lines of CLUSTER NODES
-	for _, member := range m.Members {
-		if _, listed := masters[member.ID]; listed && member.Replica != "" {
-			known++
-		}
+	size := len(leading)
+	if m.hasOneMaster {
+		size = min(size, 1)
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "cluster_enabled:1\r\n")
@@ -377,8 +354,8 @@ func clusterInfo(r *request) {
 	fmt.Fprintf(&b, "cluster_slots_ok:%d\r\n", led)
 	fmt.Fprintf(&b, "cluster_slots_pfail:%d\r\n", assigned-led)
 	fmt.Fprintf(&b, "cluster_slots_fail:0\r\n")
-	fmt.Fprintf(&b, "cluster_known_nodes:%d\r\n", known)
-	fmt.Fprintf(&b, "cluster_size:%d\r\n", len(leading))
+	fmt.Fprintf(&b, "cluster_known_nodes:%d\r\n", len(r.conn.nodeLines(m)))
+	fmt.Fprintf(&b, "cluster_size:%d\r\n", size)
 	fmt.Fprintf(&b, "cluster_current_epoch:%d\r\n", m.Epoch)
 	fmt.Fprintf(&b, "cluster_my_epoch:%d\r\n", m.Epoch)
 	r.out.Verbatim(b.String())
@@ -392,11 +369,11 @@ func clusterMyID(r *request) { r.out.Text(r.conn.serverName()) }
 
 // CLUSTER MYSHARDID
 //
-// A shard is a node with the slots that it leads, so it has the ID of that node. A standby belongs to its master's shard.
+// A shard is a master with its slots, so it has the ID of that node. A standby belongs to its master's shard.
 func clusterMyShardID(r *request) {
 	c := r.conn
 	master := c.server.config.Self
-	if m := c.server.config.Store.Map(); c.atStandby(m) {
+	if m := c.server.slotMap(); c.atStandby(m) || m.hasOneMaster {
 		master = c.shardMaster(m)
 	}
 	r.out.Text(nodeName(master))

@@ -11,7 +11,6 @@ import (
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/redis"
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/ring"
 )
@@ -40,7 +39,7 @@ func (c *conn) redirect(slot uint16, spec *command) string {
 	if !c.followsRedirects() || c.isExemptFromRedirect(spec) {
 		return ""
 	}
-	m := c.server.config.Store.Map()
+	m := c.server.slotMap()
 	leader, known := leaderOf(m, slot)
 	if !known || leader.Redis == "" {
 		return ""
@@ -77,7 +76,7 @@ func (s *Server) AwaitRedirects(ctx context.Context, moved bool) {
 	if moved {
 		redirectAt = time.Now().Add(newLeaderTime)
 	}
-	for _, change := range s.leaders.record(s.config.Store.Map()).changes {
+	for _, change := range s.leaders.record(s.slotMap()).changes {
 		if change.from == s.config.Self && change.redirectAt.After(redirectAt) {
 			redirectAt = change.redirectAt
 		}
@@ -95,7 +94,7 @@ func (s *Server) hasJustRedirected() bool {
 	return at != 0 && s.uptime()-at < movedTime
 }
 
-// A leaderHistory records when each partition's leader last changed. It uses the monotonic clock, because the stamps of
+// A leaderHistory records when the master of each partition's slots last changed. It uses the monotonic clock, because the stamps of
 // the maps stand still after the cluster's wall clock was ahead.
 type leaderHistory struct {
 	newest atomic.Pointer[leadersSeen]
@@ -133,6 +132,7 @@ type leadersSeen struct {
 	stamp   raft.Stamp // of the map
 	epoch   uint64
 	leaders []ring.NodeID
+	masters []ring.NodeID  // by partition, the leader to which clients are redirected
 	changes []leaderChange // zero if no change was seen
 	pairing func() pairing
 }
@@ -149,7 +149,7 @@ type leaderChange struct {
 func (c leaderChange) isRecent() bool { return time.Since(c.at) < newLeaderTime }
 
 // record notes the leaders of m, and returns the history up to m.
-func (h *leaderHistory) record(m wire.ClusterMap) *leadersSeen {
+func (h *leaderHistory) record(m slotMap) *leadersSeen {
 	seen := h.newest.Load()
 	if seen == nil || seen.stamp != m.Stamp || seen.epoch != m.Epoch || !slices.Equal(seen.leaders, m.Leaders) {
 		seen = h.next(seen, m)
@@ -158,23 +158,25 @@ func (h *leaderHistory) record(m wire.ClusterMap) *leadersSeen {
 	return seen
 }
 
-func (h *leaderHistory) next(before *leadersSeen, m wire.ClusterMap) *leadersSeen {
+func (h *leaderHistory) next(before *leadersSeen, m slotMap) *leadersSeen {
 	seen := &leadersSeen{
 		stamp: m.Stamp, epoch: m.Epoch, leaders: m.Leaders, changes: make([]leaderChange, len(m.Leaders)),
 		pairing: sync.OnceValue(func() pairing { return pairReplicas(m) }),
 	}
-	for i, leader := range m.Leaders {
+	for i := range m.Leaders {
+		leader := m.Leaders[m.leadingPartition(i)]
+		seen.masters = append(seen.masters, leader)
 		switch {
-		case before == nil || i >= len(before.leaders):
-		case before.leaders[i] == leader:
+		case before == nil || i >= len(before.masters):
+		case before.masters[i] == leader:
 			seen.changes[i] = before.changes[i]
 		case leader == 0:
-			seen.changes[i] = h.newChange(before.leaders[i], 0)
+			seen.changes[i] = h.newChange(before.masters[i], 0)
 			seen.changes[i].earlier = &before.changes[i]
-		case before.leaders[i] == 0 && before.changes[i].from == leader:
+		case before.masters[i] == 0 && before.changes[i].from == leader:
 			seen.changes[i] = *before.changes[i].earlier
 		default:
-			seen.changes[i] = h.newChange(cmp.Or(before.leaders[i], before.changes[i].from), leader)
+			seen.changes[i] = h.newChange(cmp.Or(before.masters[i], before.changes[i].from), leader)
 		}
 	}
 	return seen

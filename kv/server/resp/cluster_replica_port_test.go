@@ -60,7 +60,7 @@ func TestReplicaPortsInSlotsAndShards(t *testing.T) {
 			"M1 r1 | M2 r1 | M3 r1", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := newFake()
+			f := newFakeWithMasters()
 			redisPort, replicaPort := startBothPorts(t, f, Config{Hearings: func() []wire.Hearing { return c.hearings }})
 			f.mu.Lock()
 			c.change(f)
@@ -80,7 +80,7 @@ func TestReplicaPortsInSlotsAndShards(t *testing.T) {
 }
 
 func TestEachPortIsAServerOfItsOwn(t *testing.T) {
-	redisPort, replicaPort := startBothPorts(t, newFake(), Config{})
+	redisPort, replicaPort := startBothPorts(t, newFakeWithMasters(), Config{})
 	line := func(id, master ring.NodeID, flags string) string {
 		return fmt.Sprintf("1%039x 10.0.0.%d:7300@17000 %s %040x 0 0 3 connected\n", id, id, flags, master)
 	}

@@ -3,9 +3,7 @@ package resp
 import (
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/understudy-kv/understudy/kv/wire"
 	"github.com/understudy-kv/understudy/ring"
 )
 
@@ -34,7 +32,7 @@ func (masters pairing) isStandby(member ring.Member) bool {
 // pairReplicas chooses one master for each replica, as CLUSTER NODES requires. The masters take turns picking the replica that holds
 // most of their slots, so that each gets a replica if there are enough. No master gets more replicas than WAIT can count, because
 // clients wait for all that they know.
-func pairReplicas(m wire.ClusterMap) pairing {
+func pairReplicas(m slotMap) pairing {
 	led := rangesByLeader(m)
 	free := map[ring.NodeID]ring.Member{}
 	for _, member := range m.Members {
@@ -74,7 +72,7 @@ func followerCount(m ring.Map) int {
 }
 
 // clusterPairing is [pairReplicas] for CLUSTER NODES, in which even a replica port that no master lists must find itself.
-func (c *conn) clusterPairing(m wire.ClusterMap) pairing {
+func (c *conn) clusterPairing(m slotMap) pairing {
 	masters := pairReplicas(m)
 	self, _ := m.Member(c.server.config.Self)
 	if master, follows := c.followedMaster(m, masters); follows && self.Replica != "" {
@@ -83,29 +81,29 @@ func (c *conn) clusterPairing(m wire.ClusterMap) pairing {
 	return masters
 }
 
-// followedMaster returns the master of the connection's port, if cluster clients see that port as a replica. A replica port that
+// followedMaster returns the master of the connection's port, if cluster clients see that port as a replica. A port that
 // no master lists follows the master of the first slot.
-func (c *conn) followedMaster(m wire.ClusterMap, masters pairing) (master ring.Member, follows bool) {
+func (c *conn) followedMaster(m slotMap, masters pairing) (master ring.Member, follows bool) {
 	self, _ := m.Member(c.server.config.Self)
 	master, listed := masters[self.ID]
 	switch {
-	case !c.atReplicaPort():
-		return master, c.port == redisPort && masters.isStandby(self)
+	case !c.atReplicaPort() && (c.port != redisPort || m.listsAsMaster(self, masters)):
+		return master, false
 	case listed || m.Partitions() == 0:
 		return master, listed
 	}
 	return masterOf(m, 0)
 }
 
-// atStandby reports whether the connection's port is the Redis port of a standby.
-func (c *conn) atStandby(m wire.ClusterMap) bool {
+// atStandby reports whether the connection's port is a Redis port that cluster clients see as a replica.
+func (c *conn) atStandby(m slotMap) bool {
 	self, _ := m.Member(c.server.config.Self)
-	return c.port == redisPort && c.server.leaders.record(m).pairing().isStandby(self)
+	return c.port == redisPort && !m.listsAsMaster(self, c.server.leaders.record(m).pairing())
 }
 
 // replicaPorts returns the members whose replica ports clients should use, by ID. The map cannot mark nodes as down
 // once a majority is lost, which is when these ports matter most, so nodes that this node does not hear are left out.
-func (s *Server) replicaPorts(m wire.ClusterMap) map[ring.NodeID]ring.Member {
+func (s *Server) replicaPorts(m slotMap) map[ring.NodeID]ring.Member {
 	ports := map[ring.NodeID]ring.Member{}
 	for _, member := range m.Members {
 		if member.Replica != "" && !member.Down {
@@ -122,7 +120,7 @@ func (s *Server) replicaPorts(m wire.ClusterMap) map[ring.NodeID]ring.Member {
 
 // replicasOf returns those of some nodes that hold a partition as followers, in the order of their IDs. Without a
 // leader, the node that stands in as master is among them, because only its replica port can answer.
-func replicasOf(m wire.ClusterMap, p int, nodes map[ring.NodeID]ring.Member) (ids []ring.NodeID) {
+func replicasOf(m slotMap, p int, nodes map[ring.NodeID]ring.Member) (ids []ring.NodeID) {
 	first, _ := m.SlotsOf(p)
 	leader, led := leaderOf(m, first)
 	for _, id := range m.Owners[p] {
@@ -139,7 +137,7 @@ func replicasOf(m wire.ClusterMap, p int, nodes map[ring.NodeID]ring.Member) (id
 //
 // A standby is listed even if this node does not hear it. This node may be the one that is cut off, and then its clients need the
 // other addresses most.
-func (c *conn) listedRanges(m wire.ClusterMap, masters pairing) []slotRange {
+func (c *conn) listedRanges(m slotMap, masters pairing) []slotRange {
 	c.server.leaders.record(m)
 	ports := c.server.replicaPorts(m)
 	return slotRanges(m, func(p int) []ring.NodeID {
@@ -171,21 +169,4 @@ func sharedSlots(ranges []slotRange) map[ring.NodeID]map[ring.NodeID]int {
 		}
 	}
 	return shared
-}
-
-// addsToWholeCount reports whether a client adds this standby's count of subscribers to its master's count for the whole cluster.
-// Two libraries do that, on connections that have not asked for the slots. ioredis sends READONLY to the replicas, and keeps their
-// roles until it loads the slots again. valkey-glide's cluster client opens a second, named connection to each node.
-func (c *conn) addsToWholeCount() bool {
-	switch {
-	case c.followsRedirects():
-		return false
-	case c.options.readonly:
-		return c.options.atStandby
-	}
-	c.info.Lock()
-	isGlide := strings.HasPrefix(c.info.library, "Glide")
-	c.info.Unlock()
-	managesCluster := func(other *conn) bool { return other.isNamed("glide_management_connection") }
-	return isGlide && c.atStandby(c.server.config.Store.Map()) && len(c.server.findClients(managesCluster)) > 0
 }

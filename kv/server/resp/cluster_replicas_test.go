@@ -26,6 +26,9 @@ func TestSlotsNameEveryNodeThatMayLeadNext(t *testing.T) {
 			{[]ring.NodeID{1, 2}, "0-8191 1 3, 8192-16383 2"},
 			{[]ring.NodeID{1, 1, 2, 3}, "0-8191 1, 8192-12287 2, 12288-16383 3"},
 		} {
+			if !strict && c.leaders[0] == 1 {
+				c.want = "0-16383 1 2 3" // the default mode has one master
+			}
 			_, dial := topology{nodes: 5, leaders: c.leaders, strict: strict}.start(t)
 			var ranges []string
 			for _, item := range dial("10.0.0.4:7000").Do("CLUSTER", "SLOTS").Items {

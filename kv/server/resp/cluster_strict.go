@@ -22,7 +22,7 @@ func (c *conn) isStrict() bool {
 }
 
 // shardMaster returns the node whose slots the connection's port serves, as their master or as a replica.
-func (c *conn) shardMaster(m wire.ClusterMap) ring.NodeID {
+func (c *conn) shardMaster(m slotMap) ring.NodeID {
 	if master, follows := c.followedMaster(m, c.server.leaders.record(m).pairing()); follows {
 		return master.ID
 	}
@@ -38,12 +38,13 @@ func (c *conn) shard(m wire.ClusterMap) shard {
 	if !c.isStrict() || m.Partitions() == 0 {
 		return nil
 	}
-	s, own := make(shard, m.Partitions()), c.shardMaster(m)
+	slots := c.server.slotMapOf(m)
+	s, own := make(shard, m.Partitions()), c.shardMaster(slots)
 	if !c.atReplicaPort() && !c.options.readonly {
 		own = c.server.config.Self
 	}
 	for p := range s {
-		master, known := masterOf(m, p)
+		master, known := masterOf(slots, p)
 		s[p] = known && master.ID == own
 	}
 	return s

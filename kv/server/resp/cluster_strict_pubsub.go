@@ -54,7 +54,7 @@ func (r *request) locateShardChannels() (problem string) {
 			return problem
 		}
 	}
-	m := c.server.config.Store.Map()
+	m := c.server.slotMap()
 	leader, known := leaderOf(m, at.slot)
 	if !known || leader.ID == c.shardMaster(m) || m.Owns(c.server.config.Self, m.Partition(at.slot)) {
 		return ""
@@ -64,27 +64,27 @@ func (r *request) locateShardChannels() (problem string) {
 
 // hasSlots reports whether the connection's port serves any slot, other than as a standby.
 func (c *conn) hasSlots() bool {
-	m := c.server.config.Store.Map()
+	m := c.server.slotMap()
 	return !c.atStandby(m) && slices.Contains(m.Leaders, c.shardMaster(m))
 }
 
 // isForeignEvent reports whether a message is a keyspace notification that another shard delivers. Nodes learn of a new leader at
-// different times, so the former leader continues for a moment. A master that has lost all its slots continues for good, as it would
-// as a replica in Redis.
+// different times, so the former leader continues for a moment with the events that may be its own. A master that has lost all its
+// slots continues for good, as it would as a replica in Redis.
 func (r receiver) isForeignEvent(message *pubsub.Message) bool {
 	key, isEvent := notify.KeyOf(string(message.Channel), message.Payload)
 	if !isEvent || message.Kind == pubsub.Shard {
 		return false
 	}
 	s := r.conn.server
-	m, slot := s.config.Store.Map(), ring.Slot(key)
+	m, slot := s.slotMap(), ring.Slot(key)
 	leader, known := leaderOf(m, slot)
 	own := r.conn.shardMaster(m)
 	if !known || leader.ID == own {
 		return false
 	}
 	change := s.leaders.record(m).changes[m.Partition(slot)]
-	hasJustMoved := change.from == own && change.isRecent()
+	hasJustMoved := change.from == own && change.isRecent() && ring.NodeID(message.LoggedBy) != leader.ID
 	isDemoted := r.hadSlots && !r.conn.hasSlots() && m.Owns(s.config.Self, m.Partition(slot))
 	return !hasJustMoved && !isDemoted
 }

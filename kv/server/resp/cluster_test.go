@@ -33,7 +33,7 @@ func TestOnlyClusterClientsGetMoved(t *testing.T) {
 		"said so":            {"CLIENT CAPA redirect", moved},
 		"other capability":   {"CLIENT CAPA other", "$-1\r\n"},
 	} {
-		_, address := start(t, Config{})
+		_, address := start(t, Config{Store: newFakeWithMasters()})
 		client := servertest.Dial(t, address)
 		client.DoInline(row.first)
 		if got := client.DoInline("GET " + key); got != row.want {
@@ -48,7 +48,7 @@ func TestOnlyClusterClientsGetMoved(t *testing.T) {
 func TestReadonlyAndAskingPreventRedirection(t *testing.T) {
 	key := keyOf(2)
 	moved := fmt.Sprintf("-MOVED %d 10.0.0.2:7000\r\n", ring.Slot([]byte(key)))
-	play(t, []row{
+	rows := []row{
 		{"CLIENT CAPA redirect", "+OK\r\n", ""},
 		{"READONLY", "+OK\r\n", ""},
 		{"GET " + key, "$-1\r\n", "_\r\n"},
@@ -60,7 +60,13 @@ func TestReadonlyAndAskingPreventRedirection(t *testing.T) {
 		{"GET " + key, moved, ""},
 		{"RESET", "+RESET\r\n", ""},
 		{"GET " + key, "$-1\r\n", ""},
-	})
+	}
+	for _, resp3 := range []bool{false, true} {
+		f := newFake()
+		f.nodes.Leaders[0] = 2
+		_, address := start(t, Config{Store: f})
+		playOn(t, address, resp3, rows)
+	}
 }
 
 func TestNoRedirectionWithoutAReachableLeader(t *testing.T) {
@@ -71,7 +77,7 @@ func TestNoRedirectionWithoutAReachableLeader(t *testing.T) {
 		"unknown leader": func(f *fake) { f.nodes.Leaders[2] = 9 },
 		"no Redis there": func(f *fake) { f.nodes.Members[1].Redis = "" },
 	} {
-		f := newFake()
+		f := newFakeWithMasters()
 		change(f)
 		_, address := start(t, Config{Store: f})
 		if got := servertest.Exchange(t, address, "CLIENT CAPA redirect\r\nGET "+key+"\r\n"); got != "+OK\r\n$-1\r\n" {
@@ -83,7 +89,7 @@ func TestNoRedirectionWithoutAReachableLeader(t *testing.T) {
 // A Redis node is either a master or a replica. Libraries that read from replicas rely on that, and keep one connection
 // per node.
 func TestEachNodeHasOneRole(t *testing.T) {
-	f := newFake()
+	f := newFakeWithMasters()
 	// If a partition's leader is unknown, its first owner is listed instead.
 	f.nodes.Leaders[2], f.nodes.Leaders[3] = 1, 0
 	_, address := start(t, Config{Store: f})
@@ -114,7 +120,7 @@ func TestEachNodeHasOneRole(t *testing.T) {
 
 // Clients split an address at its last colon, and do not strip brackets from the host.
 func TestMovedNamesAnIPv6HostWithoutBrackets(t *testing.T) {
-	f := newFake()
+	f := newFakeWithMasters()
 	f.nodes.Members[1].Redis = "[2001:db8::2]:7000"
 	_, address := start(t, Config{Store: f})
 	key := keyOf(2)
@@ -128,7 +134,7 @@ func TestMovedNamesAnIPv6HostWithoutBrackets(t *testing.T) {
 }
 
 func TestClusterCommands(t *testing.T) {
-	_, address := start(t, Config{})
+	_, address := start(t, Config{Store: newFakeWithMasters()})
 	nodes := servertest.Exchange(t, address, "CLUSTER NODES\r\n")
 	for _, line := range []string{
 		fmt.Sprintf("%040x 10.0.0.1:7000@17000 myself,master - 0 0 3 connected 0-8191\n", 1),
@@ -154,7 +160,7 @@ func TestClusterCommands(t *testing.T) {
 }
 
 func TestWildcardHostIsReplacedWithTheConnectedAddress(t *testing.T) {
-	f := newFake()
+	f := newFakeWithMasters()
 	f.nodes.Members[0].Redis = "0.0.0.0:7000"
 	f.nodes.Members[1].Redis = ":7001"
 	f.nodes.Members[2].Redis = "nonsense"
@@ -190,7 +196,7 @@ func TestChangingMembers(t *testing.T) {
 			f.nodes.Moves = []ring.Move{{Partition: ring.Directory, To: []ring.NodeID{1}}}
 		}, "WAIT 1 0", ":1\r\n"},
 	} {
-		f := newFake()
+		f := newFakeWithMasters()
 		c.change(f)
 		_, address := start(t, Config{Store: f})
 		if got := servertest.Exchange(t, address, c.command+"\r\n"); !strings.Contains(got, c.want) {
@@ -202,7 +208,7 @@ func TestChangingMembers(t *testing.T) {
 // A new leader may not know yet that it leads, and would send the client back. The stamp of the map stands still, as it
 // does after the wall clock was ahead.
 func TestMovedWaitsForNewLeader(t *testing.T) {
-	f := newFake()
+	f := newFakeWithMasters()
 	_, address := start(t, Config{Store: f})
 	client := servertest.Dial(t, address)
 	client.DoInline("CLIENT CAPA redirect")

@@ -23,6 +23,8 @@ type command struct {
 	subs []*command
 	// shortRead means that the command is first tried as a direct read, and shortWrite as part of a series.
 	shortRead, shortWrite bool
+	// pops means that it is one of the popCommands.
+	pops bool
 	// keyspaceRead, unless nil, lets a command without keys be a direct read.
 	keyspaceRead *keyspaceRead
 	// number is its index among all commands and subcommands.
@@ -75,7 +77,7 @@ func init() {
 
 // register adds a command to the table, or a subcommand to its container.
 func register(c *command) {
-	c.number = len(byName)
+	c.number, c.pops = len(byName), c.isNamedIn(popCommands)
 	byName[c.Name] = c
 	name, _, isSub := strings.Cut(c.Name, "|")
 	if !isSub {

@@ -56,8 +56,7 @@ func echo(r *request) { r.out.Bulk(r.args[1]) }
 
 // READONLY keeps reads from being redirected. It does not weaken them, because the port determines their consistency.
 func readOnly(r *request) {
-	c := r.conn
-	c.options.readonly, c.options.atStandby = true, c.atStandby(c.server.config.Store.Map())
+	r.conn.options.readonly = true
 	r.out.OK()
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/understudy-kv/understudy/kv/reply"
 	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
-	"github.com/understudy-kv/understudy/kv/wire"
 )
 
 // The stores hold the function libraries, and the front end keeps no copy of them.
@@ -79,7 +78,7 @@ func (r *request) changeLibraries(change functions.Change) {
 	config := &r.conn.server.config
 	m := config.Store.Map()
 	isClusterPort := r.conn.port == redisPort || r.conn.port == replicaPort
-	change.Repeatable = isClusterPort && listsSeveralMasters(m)
+	change.Repeatable = isClusterPort && listsSeveralMasters(r.conn.server.slotMapOf(m))
 	if change.Grows() && config.Directory != nil {
 		change.MemoryLimit = librarymemory.Limit(context.Background(), m.Map, config.Directory)
 	}
@@ -95,14 +94,17 @@ func (r *request) changeLibraries(change functions.Change) {
 }
 
 // listsSeveralMasters reports whether a cluster client may send a change to more than one node. Even with one partition, CLUSTER NODES
-// lists every node as a master that is no standby.
-func listsSeveralMasters(m wire.ClusterMap) bool {
+// may list masters without slots.
+func listsSeveralMasters(m slotMap) bool {
+	if m.hasOneMaster {
+		return false
+	}
 	if m.Placement().Span() > 1 {
 		return true
 	}
 	paired, masters := pairReplicas(m), 0
 	for _, member := range m.Members {
-		if !member.Down && !paired.isStandby(member) {
+		if !member.Down && m.listsAsMaster(member, paired) {
 			masters++
 		}
 	}

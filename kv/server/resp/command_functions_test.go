@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/understudy-kv/understudy/kv/server"
 )
 
 // TestFunctionCommandsAsInRedis uses libraries with one function, because Redis lists functions in the order of a hash table.
@@ -125,16 +127,22 @@ func TestFunctionsKeepToTheirCallersPermissions(t *testing.T) {
 	}
 }
 
-// With replica ports, CLUSTER NODES lists every node as a master, and redis-cli sends a change to each of them.
+// In strict mode with replica ports, CLUSTER NODES lists every node as a master, and redis-cli sends a change to each of them.
 func TestEveryMasterOfOnePartitionAcceptsAChange(t *testing.T) {
 	t.Parallel()
-	for _, nodes := range []int{1, 3} {
-		ctx, addresses := t.Context(), startLocal(t, nodes, 1).RedisAddrs()
+	for _, config := range []server.LocalConfig{{Partitions: 1, ClusterMode: "strict"}, {Partitions: 4}} {
+		config.Tuning.RedisTimeout = patience
+		cluster := must(server.StartLocal(t.Context(), config))(t)
+		defer cluster.Shutdown(t.Context())
+		ctx, addresses := t.Context(), cluster.RedisAddrs()
+		if config.ClusterMode == "" { // it has one master
+			addresses = addresses[:1]
+		}
 		for _, args := range [][]any{{"FUNCTION", "LOAD", counterLibrary(1)}, {"FUNCTION", "DELETE", "counter"}} {
 			for _, address := range addresses {
 				must(0, single(t, &machine{redis: address}).Do(ctx, args...).Err())(t)
 			}
-			if err := single(t, &machine{redis: addresses[0]}).Do(ctx, args...).Err(); nodes == 1 && err == nil {
+			if err := single(t, &machine{redis: addresses[0]}).Do(ctx, args...).Err(); len(addresses) == 1 && err == nil {
 				t.Errorf("the only master has accepted %v twice, unlike Redis", args[:2])
 			}
 		}

@@ -81,6 +81,7 @@ func (c *conn) awaitPause(spec *command) {
 		}
 		c.server.endWait(waits.ClientPause)
 		c.resumeReading()
+		c.departure.wasPaused = true
 	}
 }
 

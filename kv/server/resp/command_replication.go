@@ -44,8 +44,9 @@ func (c *conn) replication() replication {
 }
 
 func (c *conn) clusterReplication(v sentinelView) (r replication) {
-	masters := pairReplicas(v.ClusterMap)
-	if master, follows := c.followedMaster(v.ClusterMap, masters); follows {
+	slots := c.server.slotMapOf(v.ClusterMap)
+	masters := pairReplicas(slots)
+	if master, follows := c.followedMaster(slots, masters); follows {
 		return replication{isReplica: true, master: c.hostPortOf(master.ID, master.Redis)}
 	}
 	if c.atReplicaPort() {

@@ -1,7 +1,5 @@
 package resp
 
-import "strings"
-
 // Two programs draw conclusions from INFO ALL that hold only for a real Redis, so each gets the replication section that it needs.
 
 // specialReplication returns the replication section for an INFO of Nchan or the Prometheus Redis exporter.
@@ -16,7 +14,7 @@ func (c *conn) specialReplication(sections [][]byte) (r replication, isSpecial b
 		return r, false
 	case c.isNamed("redis_exporter"):
 		return c.singleMasterReplication(c.server.sentinel.view()), true
-	case !c.isNchan():
+	case !c.isNchan:
 		return r, false
 	case c.hidesCluster():
 		return r, true
@@ -30,8 +28,10 @@ func (c *conn) isNamed(name string) bool {
 	return c.info.name == name
 }
 
-// isNchan recognizes Nchan, which has no client name, by sending INFO directly after it has checked or loaded its scripts.
-func (c *conn) isNchan() bool {
-	followsScript := c.commandBefore != nil && strings.HasPrefix(c.commandBefore.Name, "script|")
-	return followsScript && c.lastCommand.Load().Name == "info"
+// noteScript identifies Nchan, which has no client name, by the hashes of two of its own scripts. It checks or loads them before it
+// sends INFO. They are the same in its releases 1.2.6 to 1.3.9.
+func (c *conn) noteScript(hash string) {
+	if hash == "2fca046fa783d6cc25e493c993c407e59998e6e8" || hash == "304efcd42590f99e0016686572530defd3de1383" {
+		c.isNchan = true
+	}
 }

@@ -126,7 +126,7 @@ func TestNchanFindsOnlyTrueReplicas(t *testing.T) {
 	forEachTopology(t, func(t *testing.T, shape topology) {
 		_, dial := shape.start(t)
 		discover := func(c *servertest.Conn) string {
-			c.DoInline("SCRIPT EXISTS " + strings.Repeat("0", 40))
+			c.DoInline("SCRIPT EXISTS 2fca046fa783d6cc25e493c993c407e59998e6e8")
 			return c.DoInline("INFO ALL")
 		}
 		if got := replicasInInfo(t, discover(dial("10.0.0.1:6379"))); got != nil {
@@ -137,6 +137,12 @@ func TestNchanFindsOnlyTrueReplicas(t *testing.T) {
 			t.Error("INFO and CLUSTER NODES report different roles")
 		}
 	})
+}
+
+func TestOtherScriptsDoNotChangeInfo(t *testing.T) {
+	_, dial := topology{nodes: 3, leaders: []ring.NodeID{1}}.start(t)
+	expectParts(t, dial("10.0.0.2:7000"), "SCRIPT EXISTS "+strings.Repeat("0", 40), ":0", "INFO ALL", "role:master")
+	expectParts(t, dial("10.0.0.1:6379"), "SCRIPT LOAD return", "$40", "INFO ALL", "connected_slaves:2")
 }
 
 // The usual alert compares the sum of connected_slaves with the number of scraped nodes.

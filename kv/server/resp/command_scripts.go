@@ -205,6 +205,7 @@ func scriptLoad(r *request) {
 		r.fail(problem)
 		return
 	}
+	r.conn.noteScript(s.Hash())
 	r.out.Text(s.Hash())
 }
 
@@ -219,6 +220,7 @@ func (r *request) foreseeLoad() {
 func scriptExists(r *request) {
 	r.out.Array(len(r.args) - 2)
 	for _, hash := range r.args[2:] {
+		r.conn.noteScript(string(hash))
 		s, problem := r.findScript(hash)
 		if s == nil && problem != noScript {
 			r.out.Buf = r.out.Buf[:0]

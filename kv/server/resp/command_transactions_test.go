@@ -235,7 +235,7 @@ func TestGoRedisRunsTransactions(t *testing.T) {
 }
 
 func TestMovedAbortsATransaction(t *testing.T) {
-	_, address := start(t, Config{})
+	_, address := start(t, Config{Store: newFakeWithMasters()})
 	socket := servertest.Dial(t, address)
 	socket.SendRaw("CLIENT CAPA redirect\r\nMULTI\r\nINCR " + keyOf(2) + "\r\nEXEC\r\nQUIT\r\n")
 	if got := socket.ReceiveRest(); !strings.Contains(got, "\r\n-MOVED ") || !strings.Contains(got, "\r\n-EXECABORT ") {

@@ -35,6 +35,7 @@ type conn struct {
 	options        clientOptions
 	tx             *transaction // since MULTI, or nil
 	watch          watch
+	departure      departure
 	incoming       incoming
 	unparsed       [][]byte     // input that the parser does not have yet: see memory_readahead.go
 	receiving      receiveQueue // see conn_sockets.go
@@ -71,14 +72,13 @@ type conn struct {
 	monitoring    atomic.Bool
 	address       atomic.Pointer[string] // see remoteAddr
 	lastWrite     *command               // the last command that may have written
-	commandBefore *command               // the last command that differs from lastCommand
+	isNchan       bool                   // see noteScript
 }
 
 // clientOptions are the options that a client has set on its connection.
 type clientOptions struct {
 	resp3       bool // protocol version 3 instead of 2
 	readonly    bool // reads need not go to the leader, so they are never answered MOVED
-	atStandby   bool // the node was a standby when the client sent READONLY
 	asking      bool // the next command is not answered MOVED either
 	noReplies   bool
 	wantsFile   bool // SYNC is for redis-cli --rdb, not for a replica
@@ -104,6 +104,7 @@ func newConn(s *Server, socket net.Conn) *conn {
 	}
 	c.lastActive.Store(c.created.UnixNano())
 	c.queued.Store(-1)
+	c.departure.delays = s.delays()
 	c.account.server, c.account.pool, c.parser.LimitNote = s, &s.memory.pool, s.memory.limitNote
 	c.queue.init(s)
 	c.costs.init(s)
@@ -318,7 +319,7 @@ func (c *conn) closeWithError(text string) {
 // results. It reports false if the connection ends first.
 func (c *conn) await(r *request, ops []store.Op) bool {
 	c.registerTrackedKeys()
-	call := &router.Call{Ops: ops, Partition: r.call.Partition, Linearizable: c.tracksReads()}
+	call := &router.Call{Ops: ops, Partition: r.call.Partition, Linearizable: c.tracksReads(), HasLeft: r.hasLeft}
 	caller := c.access.user
 	if !c.awaitEach([]*router.Call{call}, func(*router.Call) { c.logFlushes(caller, call, call.Err) }) {
 		return false

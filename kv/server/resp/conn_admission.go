@@ -80,7 +80,10 @@ func (c *conn) validate(r *request) string {
 	if r.spec.subs != nil {
 		return ""
 	}
-	return c.locate(r)
+	if problem = c.locate(r); problem != "" {
+		return problem
+	}
+	return c.admitPop(r)
 }
 
 // An admitted is a command that may take a fast path. Only [conn.admit] creates one, and the fast paths accept nothing else.

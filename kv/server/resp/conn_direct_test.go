@@ -25,7 +25,7 @@ type leased struct {
 }
 
 func newLeased(t *testing.T, declines func(nth int64) bool) *leased {
-	l := &leased{fake: newFake(), submitted: make(chan []*router.Call, 1<<12), declines: declines}
+	l := &leased{fake: newFakeWithMasters(), submitted: make(chan []*router.Call, 1<<12), declines: declines}
 	go func() {
 		for calls := range l.submitted {
 			time.Sleep(time.Millisecond)

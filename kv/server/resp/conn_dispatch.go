@@ -181,8 +181,7 @@ func (c *conn) execute(spec *command, args [][]byte) {
 
 // noteCommand records the connection's latest command for CLIENT LIST. An atomic store costs more than a load.
 func (c *conn) noteCommand(spec *command) {
-	if last := c.lastCommand.Load(); last != spec {
-		c.commandBefore = last
+	if c.lastCommand.Load() != spec {
 		c.lastCommand.Store(spec)
 	}
 }

@@ -60,6 +60,7 @@ type request struct {
 	tx          *transaction // for EXEC
 	caller      *user        // for a script, a flush or EXEC
 	isQueued    bool         // it is a command of a transaction
+	hasLeft     func() bool  // the [router.Call.HasLeft] of a pop
 	blocked     *blockedCall
 	series      *series // or nil
 	number      uint64  // see pushQueue; zero if pushes do not wait for it
@@ -181,6 +182,7 @@ func (r *request) joinResults() {
 func (r *request) addCall(call *router.Call) {
 	call.Stream, call.Pipelined, call.Ordered, call.Done = r.conn.id, true, r.conn.ordered, r.onDone
 	call.Session, call.ByPartition, call.Linearizable = r.conn.session, r.conn.partitionOrder, r.conn.tracksReads()
+	call.HasLeft = r.hasLeft
 	if r.unordered && !call.Block {
 		call.Stream = 0
 	}

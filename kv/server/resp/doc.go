@@ -20,12 +20,13 @@
 // retries where that is safe. So every Redis library works with the address of any
 // one node, and this package does no routing.
 //
-// A library that knows about Redis Cluster avoids the extra hop: CLUSTER SLOTS, SHARDS and NODES report which node
-// leads which slots. MOVED is sent only on a connection that has asked for one of these, or has declared CLIENT CAPA
+// For a library that knows about Redis Cluster, CLUSTER SLOTS, SHARDS and NODES name one master (see cluster_masters.go).
+// MOVED is sent only on a connection that has asked for one of these, or has declared CLIENT CAPA
 // redirect. On any other connection the command is forwarded. Cluster libraries ask on one connection and send their
 // commands on others. They are served correctly there as well, and learn of new leaders from the connections on which
 // they ask. READONLY turns off redirects for reads, and ASKING turns them off for the next command.
-// [Config.StrictCluster] replaces these guesses with the rules of Redis Cluster (see cluster_strict.go, cluster_strict_scan.go).
+// [Config.StrictCluster] makes each leader a master, and applies the rules of Redis Cluster to every connection (see
+// cluster_strict.go and cluster_strict_scan.go).
 //
 // # The replica port
 //

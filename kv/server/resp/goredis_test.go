@@ -86,7 +86,7 @@ func useServer(ctx context.Context, t *testing.T, c *redis.Client) {
 		t.Errorf("Command: %v, %v", commands["mset"], err)
 	}
 	shards, err := c.ClusterShards(ctx).Result()
-	if err != nil || len(shards) != 3 || shards[2].Nodes[0].Role != "master" {
+	if err != nil || len(shards) != 1 || shards[0].Nodes[0].Role != "master" {
 		t.Errorf("ClusterShards: %v, %v", shards, err)
 	}
 	if settings, err := c.ConfigGet(ctx, "save").Result(); err != nil || len(settings) != 1 {

@@ -362,19 +362,22 @@ func countSubscribers(r *request, kind pubsub.Kind) {
 	}
 }
 
-// askHub asks all nodes about their subscriptions. A cluster-aware client asks each node itself, so it gets only this
-// node's answer.
+// askHub asks all nodes about their subscriptions. A cluster client asks each node itself, and combines the answers. An only master
+// therefore answers for all nodes, and its replicas add nothing. Any other master answers for its own node.
 func (r *request) askHub(question pubsub.Question) (answer pubsub.Answer, ok bool) {
 	c := r.conn
 	if problem := c.openHub("pub/sub"); problem != "" {
 		r.refuse(problem)
 		return answer, false
 	}
-	question.Local = c.followsRedirects()
-	if c.isStrict() {
-		question.Only = c.countsSubscriber
-	}
-	if c.addsToWholeCount() {
+	isClusterClient := (c.followsRedirects() || c.options.readonly) && !c.hidesCluster() // only Redis Cluster accepts READONLY
+	switch m := c.server.slotMap(); {
+	case c.isStrict():
+		question.Local, question.Only = true, c.countsSubscriber
+	case !isClusterClient:
+	case !m.hasOneMaster && m.Partitions() > 1:
+		question.Local = c.followsRedirects()
+	case c.atReplicaPort() || c.atStandby(m):
 		question.Local, question.Only = true, func(pubsub.Receiver) bool { return false }
 	}
 	return c.awaitAnswer(question)

@@ -33,6 +33,8 @@ type Router interface {
 	ReportMasterEpoch(epoch uint64)
 	// StreamClosed reports that the client of a stream has closed its connection.
 	StreamClosed(stream uint64)
+	// Delays returns a number that changes whenever a failure has delayed calls.
+	Delays() uint64
 }
 
 // A Config configures a [Server]. A zero number selects the default.
@@ -196,20 +198,21 @@ func orDefault[T int | time.Duration](v *T, otherwise T) {
 
 // A Server answers Redis clients. It is safe for concurrent use.
 type Server struct {
-	config       Config
-	sizes        sizes
-	started      time.Time
-	cursors      cursorKeys
-	scripts      knownScripts
-	settings     settings
-	clientLimits clientLimits
-	leaders      leaderHistory
-	redirectedAt atomic.Int64 // the uptime at the last MOVED, or zero
-	scannedUntil atomic.Int64 // the uptime until which [Server.Scanned] is true
-	sentinel     sentinel
-	mastership   mastership
-	receipts     receipts
-	tlsWarning   sync.Once
+	config          Config
+	sizes           sizes
+	started         time.Time
+	cursors         cursorKeys
+	scripts         knownScripts
+	settings        settings
+	clientLimits    clientLimits
+	leaders         leaderHistory
+	redirectedAt    atomic.Int64 // the uptime at the last MOVED, or zero
+	clusterClientAt atomic.Int64 // the uptime at which a client last asked for the slots, or zero
+	scannedUntil    atomic.Int64 // the uptime until which [Server.Scanned] is true
+	sentinel        sentinel
+	mastership      mastership
+	receipts        receipts
+	tlsWarning      sync.Once
 
 	users       *Users
 	userChanges semaphore // one at a time

@@ -21,7 +21,7 @@ func (s *Server) serviceChanged(next router.Service) {
 	if s.config.StrictCluster {
 		s.leaders.noteUnreachable(next.Unreachable)
 	}
-	s.leaders.record(s.config.Store.Map()) // otherwise a change would count from the next command
+	s.leaders.record(s.slotMap()) // otherwise a change would count from the next command
 	s.mastership.wake()
 	if isolated := next.CutOff || next.OutOfService; s.isolated.Swap(isolated) != isolated && isolated {
 		go s.dismissSubscribers()

@@ -188,11 +188,11 @@ func TestSimulatedStrictSubscribersCountOnce(t *testing.T) {
 	})
 }
 
-// Socket.IO with ioredis, and valkey-glide, add up the subscribers of all servers in CLUSTER SLOTS.
+// Socket.IO with ioredis adds up the subscribers of all servers in CLUSTER SLOTS.
 func TestSimulatedStandbysAddNoSubscribers(t *testing.T) {
-	simtest.Run(t, simtest.Config{Scenario: writeCalmScenario(t, "nodes: 3, partitions: 1"), Seeds: 1}, func(t *testing.T, c *simtest.Cluster) {
-		time.Sleep(15 * time.Second) // until the leader is in place
-		dialSimulatedConn(t, c, c.Addresses()[0]).Do("SUBSCRIBE", "c")
+	simtest.Run(t, simtest.Config{Scenario: writeCalmScenario(t, "nodes: 5, partitions: 8"), Seeds: 1}, func(t *testing.T, c *simtest.Cluster) {
+		time.Sleep(15 * time.Second) // until the leaders are in place
+		dialSimulatedConn(t, c, c.StandaloneAddresses()[4]).Do("SUBSCRIBE", "c")
 		servers := dialSimulatedConn(t, c, c.Addresses()[0]).Do("CLUSTER", "SLOTS").Items[0].Items[2:]
 		if len(servers) != 3 {
 			t.Fatalf("CLUSTER SLOTS lists %d servers", len(servers))
@@ -209,51 +209,100 @@ func TestSimulatedStandbysAddNoSubscribers(t *testing.T) {
 			}
 			expectCount("PING", 1)
 			expectCount("READONLY", ownCount)
-			expectCount("CLIENT SETINFO LIB-NAME GlideJS", 1) // its client for a single server
+			expectCount("CLUSTER SLOTS", ownCount)
 			expectCount("CLIENT SETNAME glide_management_connection", 1)
-			expectCount("CLIENT SETINFO LIB-NAME GlideJS", ownCount)
+			expectCount("CLIENT SETINFO LIB-NAME GlideJS", 1)
 		}
 	})
 }
 
 // A subscriber at every master gets each notification once, and misses none while a leader moves.
 func TestSimulatedStrictNotifications(t *testing.T) {
+	inClusterMode(t, true, func(t *testing.T, c *simtest.Cluster) { countRepeatedNotifications(t, c) })
+}
+
+// Each master keeps some slots here. A master that has lost all its slots would continue with their notifications.
+func TestSimulatedFormerLeaderRepeatsOnlyNotificationsInFlight(t *testing.T) {
+	config := simtest.Config{Scenario: writeCalmScenario(t, "nodes: 3, partitions: 12"), Seeds: 1, Tuner: fixedSettings{StrictCluster: true}}
+	simtest.Run(t, config, func(t *testing.T, c *simtest.Cluster) {
+		time.Sleep(15 * time.Second) // until the leaders are in place
+		const transfers = 2          // the leadership returns
+		if repeats := countRepeatedNotifications(t, c); repeats > transfers {
+			t.Errorf("%d notifications arrived twice", repeats)
+		}
+	})
+}
+
+// countRepeatedNotifications subscribes at all masters, and requires that no notification is lost while a leader moves.
+func countRepeatedNotifications(t *testing.T, c *simtest.Cluster) int {
 	const writes = 40
+	writer := dialSimulatedConn(t, c, c.StandaloneAddresses()[0])
+	writer.Expect("CONFIG SET notify-keyspace-events E$", "+OK\r\n")
+	var subscribers []*servertest.Conn
+	for _, address := range c.Addresses() {
+		if conn := dialSimulatedConn(t, c, address); isMaster(conn, address) {
+			conn.Do("SUBSCRIBE", "__keyevent@0__:set")
+			subscribers = append(subscribers, conn)
+		}
+	}
+	collect := func(format string) []string {
+		for i := range writes {
+			writer.Do("SET", fmt.Sprintf(format, i), "v")
+			time.Sleep(100 * time.Millisecond)
+		}
+		var keys []reply.Value
+		for _, conn := range subscribers {
+			for message := conn.Do("PING"); len(message.Items) == 3; message = conn.Receive() {
+				keys = append(keys, message.Items[2])
+			}
+		}
+		return sortedKeys(keys)
+	}
+	if keys := collect("k%d"); len(keys) != writes {
+		t.Errorf("%d writes caused the notifications %q", writes, keys)
+	}
+	c.Strike(plan.Strike{Kind: plan.Transfer, Target: c.Leader("k"), For: time.Second})
+	keys := collect("{k}%d")
+	if distinct := slices.Compact(slices.Clone(keys)); len(distinct) != writes {
+		t.Errorf("while the leader moved, %d writes caused the notifications %q", writes, keys)
+	}
+	return len(keys) - writes
+}
+
+// The former and the new leader must agree at once on which of them counts a partition's keys.
+func TestSimulatedStrictCountsFollowALeaderChange(t *testing.T) {
 	inClusterMode(t, true, func(t *testing.T, c *simtest.Cluster) {
-		writer := dialSimulatedConn(t, c, c.StandaloneAddresses()[0])
-		writer.Expect("CONFIG SET notify-keyspace-events E$", "+OK\r\n")
-		var subscribers []*servertest.Conn
+		dialSimulatedConn(t, c, c.StandaloneAddresses()[0]).Expect("SET k v", "+OK\r\n")
+		var conns []*servertest.Conn
 		for _, address := range c.Addresses() {
-			if conn := dialSimulatedConn(t, c, address); isMaster(conn, address) {
-				conn.Do("SUBSCRIBE", "__keyevent@0__:set")
-				subscribers = append(subscribers, conn)
-			}
+			conns = append(conns, dialSimulatedConn(t, c, address))
 		}
-		collect := func(format string) []string {
-			for i := range writes {
-				writer.Do("SET", fmt.Sprintf(format, i), "v")
-				time.Sleep(100 * time.Millisecond)
-			}
-			var keys []reply.Value
-			for _, conn := range subscribers {
-				for message := conn.Do("PING"); len(message.Items) == 3; message = conn.Receive() {
-					keys = append(keys, message.Items[2])
+		for range 4 {
+			c.Strike(plan.Strike{Kind: plan.Transfer, Target: c.Leader("k"), For: time.Second})
+			for wrongInARow, i := 0, 0; i < 40; i++ {
+				var keys []string
+				for _, conn := range conns {
+					conn.Send("KEYS", "k")
 				}
+				for _, conn := range conns {
+					keys = append(keys, sortedKeys(conn.Receive().Items)...)
+				}
+				wrongInARow++
+				if len(keys) == 1 {
+					wrongInARow = 0
+				}
+				if wrongInARow > 1 { // one sample may meet the transfer itself
+					t.Fatalf("the masters list %q", keys)
+				}
+				time.Sleep(50 * time.Millisecond)
 			}
-			return sortedKeys(keys)
-		}
-		if keys := collect("k%d"); len(keys) != writes {
-			t.Errorf("%d writes caused the notifications %q", writes, keys)
-		}
-		c.Strike(plan.Strike{Kind: plan.Transfer, Target: c.Leader("k"), For: time.Second})
-		if keys := slices.Compact(collect("{k}%d")); len(keys) != writes {
-			t.Errorf("while the leader moved, %d writes caused the notifications %q", writes, keys)
 		}
 	})
 }
 
 // A library that reloads its slots only after MOVED needs that error, and then a map without the stopping node.
 func TestSimulatedStoppingNodeRedirects(t *testing.T) {
+	const key = "06S" // in slot 0, whose leader is the master in both modes
 	for _, strict := range []bool{false, true} {
 		redirectsFor := 2500 * time.Millisecond
 		if strict {
@@ -266,16 +315,16 @@ func TestSimulatedStoppingNodeRedirects(t *testing.T) {
 			for _, a := range c.Addresses() {
 				conn := dialSimulatedConn(t, c, a)
 				conn.Do("CLUSTER", "SLOTS")
-				if conn.Do("GET", "k").IsError() {
+				if conn.Do("GET", key).IsError() {
 					others = append(others, conn)
 				} else {
 					leader, address = conn, a
 				}
 			}
-			c.Strike(plan.Strike{Kind: plan.Stop, Target: c.Leader("k"), For: 30 * time.Second, Grace: 30 * time.Second})
+			c.Strike(plan.Strike{Kind: plan.Stop, Target: c.Leader(key), For: 30 * time.Second, Grace: 30 * time.Second})
 			time.Sleep(1800 * time.Millisecond) // an idle connection must not delay the redirects
 			for began := time.Now(); time.Since(began) < redirectsFor; time.Sleep(200 * time.Millisecond) {
-				if got := leader.DoInline("GET k"); !strings.HasPrefix(got, "-MOVED") {
+				if got := leader.DoInline("GET " + key); !strings.HasPrefix(got, "-MOVED") {
 					t.Fatalf("the stopping node returned %q", got)
 				}
 				for _, conn := range others {

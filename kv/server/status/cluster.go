@@ -112,6 +112,8 @@ type Node struct {
 	SyncLatency Seconds `json:"syncLatencySeconds,omitempty"`
 	// OutOfService reports that it turns away standalone clients, because it is cut off or was paused.
 	OutOfService bool `json:"outOfService,omitempty"`
+	// HasClusterClients reports that a Redis client has recently asked it for the masters of the slots.
+	HasClusterClients bool `json:"hasClusterClients,omitempty"`
 	// StrictCluster reports that it runs with --cluster-mode strict.
 	StrictCluster bool `json:"strictCluster,omitempty"`
 	// DirectoryDeleted reports that its data directory is gone, so that it holds its data only in memory.
@@ -293,7 +295,7 @@ func (v View) Node(m ring.Member) Node {
 	n.SlowDisk, n.SyncLatency = m.SlowDisk || answer.SlowDisk, Seconds(answer.SyncLatency.Seconds())
 	n.OutOfService, n.DirectoryDeleted = answer.Process.OutOfService, answer.Process.DirectoryDeleted
 	n.MissingFile, n.Credentials = answer.Process.MissingFile, newCredentials(answer.Process.Credentials)
-	n.StrictCluster = answer.Process.StrictCluster
+	n.StrictCluster, n.HasClusterClients = answer.Process.StrictCluster, answer.Process.HasClusterClients
 	n.Disk, n.Memory = newDiskStatus(answer.Disk), newMemory(answer)
 	n.LastingWaits = lastingWaits(answer.Process.Waits)
 	for _, r := range answer.Replicas {

@@ -81,3 +81,21 @@ func TestStatusWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestStrictModeIsSuggestedToClusterClientsOfSeveralPartitions(t *testing.T) {
+	for _, c := range []struct {
+		node       Node
+		partitions int
+		want       bool
+	}{
+		{Node{HasClusterClients: true}, 16, true},
+		{Node{HasClusterClients: true}, 1, false},
+		{Node{HasClusterClients: true, StrictCluster: true}, 16, false},
+		{Node{}, 16, false},
+	} {
+		s := Cluster{Nodes: []Node{c.node, c.node}, Partitions: make([]Partition, c.partitions)}
+		if notes := strings.Join(s.PartitionNotes(), "\n"); strings.Contains(notes, "--cluster-mode strict") != c.want {
+			t.Errorf("%+v: the notes are %q", c, notes)
+		}
+	}
+}

@@ -198,7 +198,7 @@ func (z Resize) Progress() string {
 func (z Resize) String() string { return z.Title() + ": " + z.Progress() }
 
 // PartitionNotes describes a change of the partition count, a count that does not suit the nodes, the cost of
-// automatic growth, and what a full cluster needs in order to grow.
+// automatic growth, how cluster clients can use all partitions, and what a full cluster needs in order to grow.
 func (s Cluster) PartitionNotes() (notes []string) {
 	if s.Resize != nil {
 		notes = append(notes, s.Resize.String())
@@ -209,7 +209,7 @@ func (s Cluster) PartitionNotes() (notes []string) {
 	if s.GrowthCost != "" {
 		notes = append(notes, s.GrowthCost)
 	}
-	return append(notes, s.fullNotes()...)
+	return slices.Concat(notes, s.clusterModeNotes(), s.fullNotes())
 }
 
 // fullNotes describes what a cluster with full nodes needs besides more nodes. The warning of each full node advises

@@ -154,7 +154,9 @@ type slotView struct {
 	isStatic bool
 	// isStrict is set in strict mode, where every replica port has one master, which may be on its own node.
 	isStrict bool
-	maps     []slotMap
+	// hasOneMaster is set in the default mode, where all other Redis ports are replicas of one master, even if it does not list them.
+	hasOneMaster bool
+	maps         []slotMap
 	// replicas has the listed replicas, once for each reply of CLUSTER SLOTS and SHARDS.
 	replicas [][]slotReplica
 	ports    []slotPort // the Redis port and the replica port
@@ -213,6 +215,9 @@ func slotDisagreement(views []slotView, keys []string) string {
 		return "no node has a map"
 	}
 	first := views[0]
+	if first.hasOneMaster && len(first.maps[0]) > 1 {
+		return fmt.Sprintf("%s names several masters, which would each count all keys: %v", first.Address, first.maps[0])
+	}
 	for _, r := range first.maps[0] {
 		if !slices.ContainsFunc(views, func(v slotView) bool { return v.Address == r.master }) {
 			return fmt.Sprintf("the master %s does not answer", r.master)
@@ -269,6 +274,11 @@ func (v slotView) problemOfPorts(views []slotView) string {
 			if r.replica == v.Address && r.master == other.Address {
 				master = other
 			}
+		}
+	}
+	for _, other := range views {
+		if v.hasOneMaster && other.Address == v.maps[0][0].master {
+			master = other
 		}
 	}
 	for i, port := range v.ports {

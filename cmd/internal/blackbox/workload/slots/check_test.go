@@ -109,6 +109,10 @@ func TestSlotViewsAreChecked(t *testing.T) {
 		change func(a, b *slotView)
 		want   string
 	}{
+		{"two masters in the default mode", func(a, _ *slotView) {
+			a.hasOneMaster, a.maps = true, []slotMap{{{0, 99, "a:1"}, {100, 16383, "b:1"}}}
+		}, SlotsConverge},
+		{"master without slots in the default mode", func(a, b *slotView) { a.hasOneMaster, b.hasOneMaster = true, true }, SlotsConverge},
 		{"settled", func(_, _ *slotView) {}, ""},
 		{"dead master", func(a, b *slotView) { *a = *b }, SlotsConverge},
 		{"dead replica", func(a, b *slotView) { *b = *a }, SlotsConverge},

@@ -148,7 +148,7 @@ func (s *slots) redirectIn(c *driver.Client, one driver.Command, r driver.Result
 	return address
 }
 
-// interleave sends a pipeline on all slots, which keeps its order only within each slot. A node leads few of
+// interleave sends a pipeline on all slots, which keeps its order only within each slot. A node may have none of
 // the slots, so some commands follow ASKING. They are forwarded, and later commands may finish before them.
 func (l *slotLibrary) interleave(c *driver.Client) {
 	var steps []appends.Step
@@ -258,7 +258,7 @@ func inspectSlots(inspector *driver.Client, keys []string) (views []slotView) {
 		master := inspector.NewClient(driver.Options{Steady: true, Address: func() string { return node.Address }})
 		replica := inspector.NewClient(driver.Options{Steady: true, Address: func() string { return node.ReplicaAddress }})
 		view := slotView{Node: node, isStatic: inspector.Conditions.Static, isStrict: inspector.Conditions.StrictCluster, redirects: map[string][]string{}}
-		view.Tally = inspector.Tally
+		view.Tally, view.hasOneMaster = inspector.Tally, !view.isStrict && !inspector.Conditions.OldLevel
 		if view.readMaps(master) && view.readMaps(replica) {
 			view.counts = readReplicaCounts(master, view.ports[0])
 			view.readRedirects(master, replica, keys)
