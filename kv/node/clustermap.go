@@ -95,8 +95,9 @@ func (n *Node) adopt(ctx actors.Context, m ring.Map) {
 
 // mayServe halts the node if it must not run under the map m.
 func (n *Node) mayServe(ctx actors.Context, m ring.Map) bool {
+	mayHaveReplicas := len(n.peers) > 0 || !n.recovered // they might serve after a restart, unless the disk records the removal
 	switch removed := m.WasRemoved(ring.NodeID(n.self)); {
-	case removed && n.joined && (len(n.peers) > 0 || !n.recovered): // record the removal on disk, or its replicas might serve after a restart
+	case removed && n.joined && (mayHaveReplicas || n.config.OnRemoved != nil):
 		n.retire(ctx, RemovedError(ring.NodeID(n.self)))
 	case removed:
 		ctx.Halt(RemovedError(ring.NodeID(n.self)))

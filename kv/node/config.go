@@ -82,6 +82,9 @@ type Config struct {
 	Scanned func() bool
 	// Process, unless nil, returns the [wire.NodeStatus.Process]. It must not block.
 	Process func() wire.ProcessStatus
+	// OnRemoved, unless nil, is called instead of a halt when the node was removed from its cluster. Its replicas have stopped by
+	// then, but its clients still get the replies of other nodes. It may be called more than once, and must not block.
+	OnRemoved func(reason error)
 	// DiskStalled, unless nil, reports a stall that the journal cannot notice because it is idle. It must not block.
 	DiskStalled func() bool
 	// IsMemoryShort, unless nil, reports that the process is about to exceed MemoryBudget. It must not block.

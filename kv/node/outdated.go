@@ -78,11 +78,20 @@ func (n *Node) receiveRetired(ctx actors.Context, m actors.Message) {
 	switch m := m.(type) {
 	case actors.FileSealed:
 		if m.Err != nil {
-			ctx.Halt(fmt.Errorf(unrecorded, n.retired, m.Err))
+			n.endRetired(ctx, fmt.Errorf(unrecorded, n.retired, m.Err))
 		} else {
-			ctx.Halt(n.retired)
+			n.endRetired(ctx, n.retired)
 		}
 	case markTimeout:
-		ctx.Halt(fmt.Errorf(unrecorded, n.retired, "the disk is not responding"))
+		n.endRetired(ctx, fmt.Errorf(unrecorded, n.retired, "the disk is not responding"))
 	}
+}
+
+// endRetired halts the node, or leaves that to [Config.OnRemoved].
+func (n *Node) endRetired(ctx actors.Context, reason error) {
+	if errors.Is(reason, ErrRemoved) && n.config.OnRemoved != nil {
+		n.config.OnRemoved(reason)
+		return
+	}
+	ctx.Halt(reason)
 }

@@ -221,7 +221,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 		if redis := s.counted.Load(); redis != nil {
 			p.Commands, p.Failures = redis.Totals()
 			p.ResetDeliveries, p.StalledDeliveries = redis.UnacknowledgedDeliveries()
-			p.OutOfService = redis.OutOfService()
+			p.OutOfService, p.HasClusterClients = redis.OutOfService(), redis.HasClusterClients()
 			p.Waits = s.monitor.State().CommandWaits // the monitor starts before the front end
 		}
 		s.goClients.Totals().Summarize(&p)
@@ -245,7 +245,7 @@ func (s *Server) assemble(c nodeConfig, peers net.Listener, limits tcp.Limits, u
 	if !c.embedded() {
 		config.OnShrunk, config.IsMemoryShort = c.process.OnShrunk, isHeapNearlyFull
 	}
-	config.MapForClients, config.Gate = c.mapForClients, s.gate
+	config.MapForClients, config.Gate, config.OnRemoved = c.mapForClients, s.gate, s.retire
 	s.engine.Spawn(wire.Name, node.New(config))
 	s.engine.Spawn(discoveryName, s.discovery)
 	return nil

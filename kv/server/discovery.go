@@ -26,7 +26,8 @@ const discoveryName = "discovery"
 
 const (
 	maxSearchPause = 8 * time.Second
-	// forgetAfter is how long a removed node is still dialled, so that it receives the map that records its removal.
+	// forgetAfter is how long a removed node is still dialled, so that it receives the map that records its removal, and
+	// the replies for the clients that it then drains.
 	forgetAfter = 5 * time.Second
 	// patrolInterval is the time between two searches for a removed initial member.
 	patrolInterval = 5 * time.Second

@@ -28,6 +28,7 @@ type Server struct {
 	life     context.Context // canceled when the node begins to stop; its cause is the reason
 	end      context.CancelCauseFunc
 	draining sync.Once
+	retiring sync.Once
 	stopped  chan struct{}
 	err      error // set before stopped is closed
 

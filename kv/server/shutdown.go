@@ -40,6 +40,19 @@ func (s *Server) drain() {
 	_ = s.redis.Shutdown(ctx)
 }
 
+// retire stops a node that was removed from its cluster, after it has drained its clients. The other nodes answer it only for
+// [forgetAfter], so there is no time to give load balancers notice. It does not block.
+func (s *Server) retire(reason error) {
+	s.retiring.Do(func() {
+		go func() {
+			if s.counted.Load() != nil { // otherwise the node is still starting
+				s.drain()
+			}
+			s.end(reason)
+		}()
+	})
+}
+
 // stepTimeout limits each step of a shutdown. The node itself gives up a leadership transfer after two election
 // timeouts.
 func (c nodeConfig) stepTimeout() time.Duration { return 3*c.tuning.ElectionTimeout + time.Second }
