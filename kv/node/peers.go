@@ -221,9 +221,7 @@ func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	}
 	n.leaders = slices.Clone(n.leaders)
 	n.leaders[p] = ring.NodeID(m.Leader)
-	if p == 0 && n.handover != nil { // a stopping master prefers the new leader as its successor
-		n.informWatcher(ctx)
-	}
+	n.informWatcher(ctx) // cluster clients count a partition's keys at its leader, and a stopping master prefers a leader as its successor
 	var voters []ring.NodeID
 	for _, id := range m.Voters {
 		voters = append(voters, ring.NodeID(id))

@@ -280,6 +280,7 @@ func (p *partition) setLeader(leader actors.NodeID, relayed bool, detourTo actor
 	}
 	reelected := leader == p.search.deposed
 	p.givenUp = 0
+	p.noteSearchEnd()
 	p.distance.noteSearch(p.actor.now - askedAt)
 	p.backlogUntil = p.actor.now + min(p.actor.now-p.search.startedAt, p.actor.config.Resend)
 	p.endSearch()

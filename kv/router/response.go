@@ -284,6 +284,7 @@ func (c *Call) isWith(n actors.NodeID) bool { return c.stage == atLeader && c.se
 
 // retry queues another copy of a call's request. The copy has the same serial.
 func (p *partition) retry(c *Call) {
+	p.actor.noteRetry(c)
 	switch {
 	case c.attempt != nil:
 		c.moveTo(resendingToReplica)

@@ -149,7 +149,13 @@ Availability:
   - rule: Cluster clients leave a stopping node.
     mutants: [SX05, SX06]
   - rule: Strict mode counts everything once.
-    mutants: [SX01, SX02, SX03, SX11]
+    mutants: [SX01, SX02, SX03, SX11, SX13, SX14]
+  - rule: The default mode shows cluster clients one master.
+    mutants: [SX12]
+  - rule: A removed node drains its clients.
+    mutants: [DP01]
+  - rule: No pop starts for a client that has left during a failure.
+    mutants: [DP02, DP03, DP04]
   - rule: CLUSTER SLOTS names nodes that outlive the leader, and all commands agree on the replicas.
     mutants: [SX07, SX09, SX10]
   - rule: The events of a Sentinel port lead from each master to the next, and no client can forge an event.
@@ -5056,3 +5062,33 @@ Memory and eviction:
   bug: the status page shows the eviction prefixes and a user's name
   package: kv/server/admin
   checks: [TestPageShowsNoPrefixesOrUsers]
+
+# Clients that leave, and the masters of cluster clients
+- id: DP01
+  bug: a removed node exits without answering its clients
+  package: kv/server
+  checks: [TestRemovedNodeAnswersEveryCommandThatItHasStarted]
+- id: DP02
+  bug: the new leader gets the pop of a client that has left
+  package: kv/router
+  checks: [TestCallOfClientThatHasLeftIsVoidedAtTheNewLeader, TestBatchContinuesWithoutTheClientsThatHaveLeft]
+- id: DP03
+  bug: a pop that has waited in the front end starts although its client has left
+  package: kv/server/resp
+  checks: [TestSimulatedNoPopStartsForAClientThatHasLeft]
+- id: DP04
+  bug: the new coordinator gets the blocking pop of a client that has left
+  package: kv/router
+  checks: [TestSpanningPopOfAClientThatHasLeftIsVoided]
+- id: SX12
+  bug: the default mode lists several masters, which each count all keys
+  package: kv/server/resp
+  checks: [TestDefaultModeListsOneMaster]
+- id: SX13
+  bug: a former leader repeats its successor's notifications for a second
+  package: kv/server/resp
+  checks: [TestSimulatedFormerLeaderRepeatsOnlyNotificationsInFlight]
+- id: SX14
+  bug: the front end learns of a new leader only at its next poll
+  package: kv/server/resp
+  checks: [TestSimulatedStrictCountsFollowALeaderChange]
