@@ -24,7 +24,7 @@ func (r *Replica) preCampaign() {
 // requestVotes sends m to every other voter, with the index and term of the last log entry.
 func (r *Replica) requestVotes(m Message) {
 	last, c := r.log.last(), r.configuration()
-	m.Index, m.LogTerm = last, r.log.term(last)
+	m.Index, m.LogTerm, m.TermStarts = last, r.log.term(last), r.termStarts(last)
 	for _, id := range c.Members() {
 		if id != r.config.ID && c.Votes(id) {
 			m.To = id
@@ -35,7 +35,7 @@ func (r *Replica) requestVotes(m Message) {
 
 // receiveRequestPreVote answers a pre-vote. It changes neither term nor vote, because the sender may never campaign.
 func (r *Replica) receiveRequestPreVote(m Message) {
-	electable := m.Term > r.vote.Term && r.healthy() && r.upToDate(m.Index, m.LogTerm)
+	electable := m.Term > r.vote.Term && r.healthy() && r.upToDate(m.Index, m.LogTerm) && !r.lacksCommitted(m.TermStarts)
 	if electable && !r.holdsVoteLease() {
 		r.send(Message{Kind: GrantPreVote, To: m.From, Term: m.Term})
 		r.yieldTo(m.From)
@@ -78,7 +78,7 @@ func (r *Replica) campaign(forced bool) {
 func (r *Replica) receiveRequestVote(m Message) {
 	free := r.vote.For == None || r.vote.For == m.From
 	upToDate := r.upToDate(m.Index, m.LogTerm)
-	if !free || !r.healthy() || !upToDate {
+	if !free || !r.healthy() || !upToDate || r.lacksCommitted(m.TermStarts) {
 		r.noteIf(free && !upToDate, voteRefusedToShorterLog)
 		r.send(Message{Kind: RefuseVote, To: m.From})
 		return

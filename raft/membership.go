@@ -387,7 +387,9 @@ func (r *Replica) receiveMembership(m Message) {
 	})
 	switch {
 	case !c.Has(r.config.ID) && !addedLater && f.Index > r.floor.Index:
-		r.leave(f, c)
+		if f.Index < r.knownCommit() || !r.conflictsWith(m.TermStarts) { // a removal would delete the entries too
+			r.leave(f, c)
+		}
 	case f.Index > r.query.newest.index:
 		r.query.newest = configurationEntry{f.Index, c}
 	}

@@ -148,6 +148,9 @@ type Message struct {
 	// Closed, in a Heartbeat and in AppendEntries, guarantees that no entry after Commit is or will be committed with a
 	// stamp at or below it.
 	Closed Stamp
+	// TermStarts, in requests for votes, in a probe and in OfferSnapshot, lists the most recent terms of the sender's log. In the
+	// answers to AskTerm, it lists those up to Commit. See conflict.go.
+	TermStarts []TermStart
 	// Delayed, in AppendEntries, means that the receiver has held the message back. It then does not count as contact
 	// with the leader, which may have failed since. The field is set by the receiver and is never sent.
 	Delayed bool
@@ -251,7 +254,8 @@ func (m Message) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 17, uint64(m.Closed))
 	b = field.AppendBool(b, 18, m.Paused)
 	b = field.AppendNumber(b, 19, uint64(m.SnapshotKiB))
-	return field.AppendBool(b, 20, m.Needed)
+	b = field.AppendBool(b, 20, m.Needed)
+	return appendTermStarts(b, 21, m.TermStarts)
 }
 
 // DecodeMessage is the inverse of [Message.AppendTo]. The Data of the message and of its entries aliases b. The message
@@ -301,6 +305,8 @@ func DecodeMessage(b []byte) (Message, error) {
 			m.SnapshotKiB = uint32(d.Uint())
 		case 20:
 			m.Needed = d.Bool()
+		case 21:
+			m.TermStarts = readTermStarts(&d)
 		}
 	}
 	if err := d.Err("raft message"); err != nil {

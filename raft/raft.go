@@ -168,6 +168,8 @@ type State struct {
 	// Snapshot is the newest saved snapshot, and Entries follow it. If it is zero, Entries start at index 1.
 	Snapshot Snapshot
 	Entries  []Entry
+	// Commit is an entry of this log that was known to be committed, or zero. It only serves to detect an [Output.Conflict].
+	Commit Index
 	// Damaged reports that a saved vote, entries or a snapshot may have been lost. The replica does not vote until it
 	// is repaired. If the snapshot's data was lost, Snapshot and Entries must be empty, and Config.Voters should be the
 	// last known members.
@@ -216,6 +218,11 @@ type Input struct {
 	Due Stamp
 	// Busy means that the caller cannot accept committed entries in this step.
 	Busy bool
+	// Distrusted means that the state of the state machine is wrong. The replica then delivers no entries, and fetches and installs
+	// any snapshot beyond the delivered entries, even if its log makes that unnecessary.
+	Distrusted bool
+	// SaveCommit asks for a [Save] even if only its Commit is new.
+	SaveCommit bool
 	// NoOp asks a leader to append an empty entry, so that the caller can capture a state that is newer than the latest
 	// snapshot. Like any proposal, it may be rejected. The outcome is not reported.
 	NoOp bool
@@ -263,6 +270,9 @@ type Proposal struct {
 // An Output lists what the caller must do after a step, in the order of the fields. The Output and its slices are valid
 // until the next Step, but the caller may retain the entries and messages in them.
 type Output struct {
+	// Conflict, if not zero, is a committed entry that the group has lost: see conflict.go. The caller must ignore the other
+	// fields, must not call Step again, and should keep the replica's data.
+	Conflict Index
 	// Save must be made durable after all earlier Saves. The caller then passes its Number in Input.Saved. If Number is
 	// zero, there is nothing to save.
 	Save Save
@@ -315,7 +325,7 @@ func (o *Output) reset() {
 	clear(o.Messages)
 	o.Messages, o.Reads, o.Refused = o.Messages[:0], o.Reads[:0], o.Refused[:0]
 	o.Committed, o.Closed, o.More, o.Accepted = nil, 0, false, Accepted{}
-	o.LogFull, o.Capture = false, false
+	o.Conflict, o.LogFull, o.Capture = 0, false, false
 	o.Fetch, o.Change, o.Removed, o.Marks = SnapshotOffer{}, ChangeResult{}, nil, 0
 }
 
@@ -329,7 +339,8 @@ type Save struct {
 	Snapshot Snapshot
 	// Entries replace the log from the index of the first entry onward. They apply after Snapshot.
 	Entries []Entry
-	// Damaged and Floor become State.Damaged and State.Floor at the next start.
+	// Commit, Damaged and Floor become the fields of the same names in the [State] at the next start.
+	Commit  Index
 	Damaged bool
 	Floor   Floor
 }
@@ -382,11 +393,13 @@ type Replica struct {
 	refused     uint64
 
 	leaderCommit Index // see [Status.LeaderCommit]
+	savedCommit  Index // the newest Save.Commit, or State.Commit
 	// keepsBacklog is true while the log retains entries before the snapshot because of Config.CatchUpBytes.
 	keepsBacklog bool
 
 	// These fields are copied from the Input.
 	lean            bool
+	distrusted      bool
 	isSnapshotStale func() bool
 	fetching        FetchReport
 
@@ -417,6 +430,7 @@ func New(c Config, s State, now time.Duration, rand func(n int) int) *Replica {
 		r.append(e)
 	}
 	r.saves.durable, r.saves.firstUnsaved = r.log.last(), r.log.last()+1
+	r.savedCommit = max(min(s.Commit, r.log.last()), r.commit) // a damaged log may end earlier
 	r.clock = NewClock(r.log.stamp(r.log.last()))
 	if s.Damaged {
 		r.startRepair()
@@ -448,7 +462,7 @@ func (r *Replica) Step(in *Input) *Output {
 	r.now, r.wallClock = in.Now, r.clock.Read(in.Now, in.Wall)
 	r.readMachineClock(in.Wall, gap)
 	r.out.reset()
-	r.closing = in.Closing
+	r.closing, r.distrusted = in.Closing, in.Distrusted
 	r.lean, r.isSnapshotStale, r.fetching = in.Lean, in.IsSnapshotStale, in.Fetching
 
 	// Process events.
@@ -517,8 +531,11 @@ func (r *Replica) Step(in *Input) *Output {
 	}
 	r.finishRepair()
 	r.leaveIfRemoved()
+	if in.SaveCommit {
+		r.saves.probeSave = r.saves.issued + 1
+	}
 	r.save()
-	if !in.Busy {
+	if !in.Busy && !in.Distrusted {
 		r.deliver()
 	}
 	r.out.Closed = r.updateClosed()

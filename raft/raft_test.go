@@ -405,7 +405,7 @@ func TestOutputIsReset(t *testing.T) {
 		Save: Save{Number: 1, Vote: Vote{Term: 1}}, Messages: make([]Message, 1), Restored: Snapshot{Index: 1, Term: 1},
 		Committed: make([]Entry, 1), Closed: 1, More: true, LogFull: true, Capture: true,
 		Accepted: Accepted{Count: 1}, Reads: make([]uint64, 1), Refused: make([]uint64, 1),
-		Fetch: SnapshotOffer{Index: 1}, Change: ChangeResult{Index: 1}, Removed: new(Tombstone), Marks: 1,
+		Fetch: SnapshotOffer{Index: 1}, Change: ChangeResult{Index: 1}, Removed: new(Tombstone), Marks: 1, Conflict: 1,
 	}
 	for i := range reflect.TypeOf(o).NumField() {
 		if reflect.ValueOf(o).Field(i).IsZero() {

@@ -8,6 +8,9 @@ import (
 
 // check verifies the output of one step against the world's history, and sends its messages.
 func (w *world) check(i int, h *host, in Input, out Output) {
+	if out.Conflict != 0 {
+		w.fail("%d reports that its group has lost entry %d", h.replica.config.ID, out.Conflict)
+	}
 	for _, m := range out.Messages {
 		w.checkMessage(h, m)
 		w.send(m)

@@ -148,6 +148,7 @@ func (r *Replica) askUnknownSender(m Message) {
 // index and, if it is idle, appends the entry that a damaged replica is waiting for.
 func (r *Replica) receiveAskTerm(m Message) {
 	answer := Message{Kind: TellTerm, To: m.From, Round: m.Round, Commit: r.commit, LogTerm: r.log.term(r.commit)}
+	answer.TermStarts = r.termStarts(r.commit)
 	if c := r.members.at(r.commit); len(c.Voters) > 0 {
 		answer.Data = c.AppendTo(nil)
 	}

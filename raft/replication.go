@@ -222,6 +222,10 @@ func (r *Replica) replicate(l *leader) {
 }
 
 func (r *Replica) sendEntries(l *leader, p *progress, entries []Entry) {
+	var starts []TermStart
+	if !p.replicating {
+		starts = r.termStarts(r.log.last())
+	}
 	r.send(Message{
 		Kind:    AppendEntries,
 		To:      p.id,
@@ -231,6 +235,8 @@ func (r *Replica) sendEntries(l *leader, p *progress, entries []Entry) {
 		Entries: entries,
 		Closed:  r.closeToNow(l),
 		Bulk:    p.bulk,
+
+		TermStarts: starts,
 	})
 }
 
@@ -259,7 +265,7 @@ func (r *Replica) probeUnanswered(l *leader) {
 // because the message may be older than others that arrived before it (§5.3).
 func (r *Replica) receiveAppendEntries(m Message) {
 	f := r.receiveFromLeader(m)
-	if f == nil {
+	if f == nil || r.conflictsWith(m.TermStarts) {
 		return
 	}
 	if !r.log.matches(m.Index, m.LogTerm) {
@@ -267,6 +273,10 @@ func (r *Replica) receiveAppendEntries(m Message) {
 		return
 	}
 	missing := r.missingFrom(m.Entries)
+	if len(missing) > 0 && missing[0].Index <= r.knownCommit() {
+		r.refuseConflict()
+		return
+	}
 	if len(missing) > 0 && !r.replaceTail(f, missing) {
 		r.refused++
 		return
@@ -289,11 +299,10 @@ func (r *Replica) missingFrom(entries []Entry) []Entry {
 }
 
 // replaceTail replaces the log from the index of entries[0] onward. It returns false if no correct leader could have
-// sent the entries, for example because they would replace entries that are committed or known to match the leader's
-// log.
+// sent the entries, for example because they would replace entries that are known to match the leader's log.
 func (r *Replica) replaceTail(f *follower, entries []Entry) bool {
 	first := entries[0].Index
-	if first <= max(r.commit, f.matched) || !r.log.extends(entries[0]) ||
+	if first <= f.matched || !r.log.extends(entries[0]) ||
 		!validChanges(r.members.at(first-1), entries) {
 		return false
 	}
@@ -325,8 +334,8 @@ func (r *Replica) acceptEntries(leader ID, i Index) {
 // rejectEntries rejects m, with a hint of the last index at which the logs may match. They always match up to the
 // commit index.
 func (r *Replica) rejectEntries(m Message) {
-	if m.Index <= r.commit {
-		r.refused++
+	if m.Index <= r.knownCommit() {
+		r.refuseConflict()
 		return
 	}
 	hint := max(r.log.findConflictByTerm(m.Index, m.LogTerm), r.commit)

@@ -12,7 +12,7 @@ type saveQueue struct {
 	durable      Index         // the log is durable up to here
 	voteSave     uint64        // number of the Save that holds the vote; may be the next one
 	snapshotSave uint64        // number of the Save that holds the snapshot; may be the next one
-	probeSave    uint64        // number of the last Save that only tests the disk; may be the next one
+	probeSave    uint64        // number of the last Save that was wanted even without changes; may be the next one
 	issuedAt     time.Duration // when the newest Save was issued
 	deferred     []deferredMessage
 }
@@ -56,6 +56,8 @@ func (r *Replica) save() {
 	from := r.saves.firstUnsaved
 	assert(from > r.snapshot.Index, "to be saved from %d on; after %v", from, r.snapshot)
 	s := Save{Vote: r.vote, Damaged: r.damaged(), Entries: r.log.slice(from, last)}
+	r.savedCommit = r.knownCommit()
+	s.Commit = r.savedCommit
 	if i := r.saves.durable; !r.floor.ReachedBy(i, r.log.term(i)) {
 		s.Floor = r.floor
 	}

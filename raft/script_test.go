@@ -117,6 +117,7 @@ type scriptRun struct {
 	hosts   map[ID]*host
 	rands   map[ID]time.Duration
 	marks   map[ID]Snapshot
+	oldDisk State // the disk that backup has copied
 	network []Message
 	cut     map[ID]bool // the hosts on one side of a network partition
 	seen    bytes.Buffer
@@ -184,6 +185,8 @@ func (s *scriptRun) commands() map[string]func(args) {
 		"send":     s.send,     // FROM TO KIND FIELD=...: deliver a forged message
 		"crash":    s.crash,    // N [COUNT]: crash N; COUNT of its pending Saves survive
 		"restart":  s.restart,  // N
+		"backup":   s.backup,   // N: copy the disk of N
+		"revert":   s.revert,   // N: restart N on that copy
 		"settle":   s.settle,   // deliver all messages and complete all Saves, until none is left
 		"elect":    s.elect,    // N: let N time out and campaign, then settle
 		"status":   s.status,   // [N]
@@ -333,6 +336,14 @@ func (s *scriptRun) state(a args) {
 	if i := Index(a.get("snapshot")); i > 0 {
 		h.disk.Snapshot = s.snapshot(i, Term(a.get("of")))
 	}
+	h.start(s.now)
+}
+
+func (s *scriptRun) backup(a args) { s.oldDisk = s.hosts[a.id(0)].disk }
+
+func (s *scriptRun) revert(a args) {
+	h := s.hosts[a.id(0)]
+	h.disk = s.oldDisk
 	h.start(s.now)
 }
 
@@ -689,6 +700,9 @@ func (s *scriptRun) printRole(before, after Status) {
 }
 
 func (s *scriptRun) printOutput(id ID, in Input, out Output) {
+	if out.Conflict != 0 {
+		s.say("%d defends its committed entry %d", id, out.Conflict)
+	}
 	if out.Save.Number != 0 {
 		s.say("%d save %d: term=%d vote=%d %s%s", id, out.Save.Number,
 			out.Save.Vote.Term, out.Save.Vote.For, snapshotOf(out.Save), positions(out.Save.Entries))
@@ -793,7 +807,7 @@ func (h *host) sync(n int) {
 
 // fold applies the Save s to a disk.
 func fold(disk *State, s Save) {
-	disk.Vote, disk.Damaged, disk.Floor = s.Vote, s.Damaged, s.Floor
+	disk.Vote, disk.Commit, disk.Damaged, disk.Floor = s.Vote, s.Commit, s.Damaged, s.Floor
 	if i := s.Snapshot.Index; i > 0 {
 		kept := []Entry(nil)
 		if term(*disk, i) == s.Snapshot.Term {

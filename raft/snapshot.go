@@ -14,6 +14,8 @@ type Snapshot struct {
 	Stamp Stamp
 	// Configuration is the group's configuration at Index.
 	Configuration Configuration
+	// TermStarts lists the most recent terms up to Index, as far as they are known: see conflict.go. It is never modified.
+	TermStarts []TermStart
 }
 
 // Equal reports whether s and t identify the same state.
@@ -32,7 +34,8 @@ func (s Snapshot) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(s.Index))
 	b = field.AppendNumber(b, 2, uint64(s.Term))
 	b = field.AppendNumber(b, 3, uint64(s.Stamp))
-	return field.AppendElement(b, 4, s.Configuration.AppendTo(nil))
+	b = field.AppendElement(b, 4, s.Configuration.AppendTo(nil))
+	return appendTermStarts(b, 5, s.TermStarts)
 }
 
 // DecodeSnapshot is the inverse of [Snapshot.AppendTo]. It rejects invalid snapshots, including the zero Snapshot.
@@ -52,6 +55,8 @@ func DecodeSnapshot(b []byte) (Snapshot, error) {
 			if s.Configuration, err = DecodeConfiguration(d.Bytes()); err != nil {
 				return Snapshot{}, fmt.Errorf("raft snapshot: %w", err)
 			}
+		case 5:
+			s.TermStarts = readTermStarts(&d)
 		}
 	}
 	d.Check(validPosition(s.Index, s.Term) && s.Stamp <= maxEntryStamp && len(s.Configuration.Voters) > 0)
@@ -89,7 +94,7 @@ func (r *Replica) NextSnapshot() Snapshot {
 func (r *Replica) snapshotAt(i Index) Snapshot {
 	assert(i >= r.snapshot.Index, "the newest snapshot is %v; asked is for %d", r.snapshot, i)
 	p := r.log.position(i)
-	return Snapshot{Index: p.Index, Term: p.Term, Stamp: p.Stamp, Configuration: r.members.at(i)}
+	return Snapshot{Index: p.Index, Term: p.Term, Stamp: p.Stamp, Configuration: r.members.at(i), TermStarts: r.termStarts(i)}
 }
 
 // NewestSnapshot returns the last snapshot that was captured or installed, or the zero snapshot.
@@ -175,7 +180,9 @@ func (r *Replica) offerSnapshot(p *progress) {
 	p.probe(p.next)
 	p.probed = true
 	if r.mayOffer(p) {
-		r.send(Message{Kind: OfferSnapshot, To: p.id, Index: r.snapshot.Index, LogTerm: r.snapshot.Term, Hint: r.log.first()})
+		offer := Message{Kind: OfferSnapshot, To: p.id, Index: r.snapshot.Index, LogTerm: r.snapshot.Term, Hint: r.log.first()}
+		offer.TermStarts = r.termStarts(r.log.last())
+		r.send(offer)
 	}
 }
 
@@ -183,7 +190,9 @@ func (r *Replica) offerSnapshot(p *progress) {
 func (r *Replica) receiveOfferSnapshot(m Message) {
 	f := r.receiveFromLeader(m)
 	switch {
-	case f == nil:
+	case f == nil || r.conflictsWith(m.TermStarts):
+	case r.distrusted && m.Index > r.delivered:
+		r.out.Fetch = m.snapshotOffer()
 	case m.Index <= r.commit:
 		r.note(offerAnsweredByCommit)
 		r.acceptEntries(m.From, r.commit) // committed entries match every leader's log
@@ -198,20 +207,23 @@ func (r *Replica) receiveOfferSnapshot(m Message) {
 	case m.Hint != 0 && m.Hint <= r.commit+1: // the leader has the next entry, so an acknowledgment is late or was lost
 		r.acceptEntries(m.From, r.commit)
 	default:
-		r.out.Fetch = SnapshotOffer{
-			From: m.From, Index: m.Index, Term: m.LogTerm, LogFirst: m.Hint, Bytes: int(m.SnapshotKiB) << 10, Needed: m.Needed,
-		}
+		r.out.Fetch = m.snapshotOffer()
 	}
+}
+
+func (m *Message) snapshotOffer() SnapshotOffer {
+	return SnapshotOffer{From: m.From, Index: m.Index, Term: m.LogTerm, LogFirst: m.Hint, Bytes: int(m.SnapshotKiB) << 10, Needed: m.Needed}
 }
 
 // installSnapshot replaces the log up to the fetched snapshot s. It ignores s if the commit index has reached s in the
 // meantime, or if this replica is the leader and so already has all committed entries.
 func (r *Replica) installSnapshot(s Snapshot) {
-	if _, leading := r.role.(*leader); leading || s.Index <= r.commit {
+	replacesState := r.distrusted && s.Index > r.delivered && r.log.position(s.Index) == s.position()
+	if _, leading := r.role.(*leader); leading || (s.Index <= r.commit && !replacesState) {
 		r.note(installedOvertaken)
 		return
 	}
-	if !r.validSnapshot(s) {
+	if !replacesState && !r.validSnapshot(s) {
 		r.refused++
 		return
 	}
@@ -222,13 +234,17 @@ func (r *Replica) installSnapshot(s Snapshot) {
 		r.members.compact(s.Index, s.Configuration)
 	} else {
 		// The log conflicts with the snapshot or ends before it, so discard the whole log.
+		if s.Index <= r.knownCommit() {
+			r.refuseConflict()
+			return
+		}
 		r.noteIf(r.log.last() > r.commit, installedDropsLog)
 		r.saves.truncate(r.commit + 1)
 		r.log.reset(s.position())
 		r.members = configurationLog{base: s.Configuration}
 	}
 	r.setSnapshot(s)
-	r.commitTo(s.Index)
+	r.commitTo(max(s.Index, r.commit))
 	r.delivered = s.Index
 	r.out.Restored = s
 	if f, following := r.role.(*follower); following {

@@ -69,14 +69,12 @@ func (n *Node) mayHaveLost(p int) bool {
 	return n.damaged
 }
 
-// expectAddedGroups makes the journal record any newly found damage for each group that is just being created. The next
-// process would otherwise treat that damage as old and ignore it (see [Node.mayHaveLost]), and might vote twice in a
-// term.
+// expectAddedGroups makes the journal record any newly found damage for each partition, even if none of its records is
+// readable, so that it keeps the damaged logs. For a group that is just being created, the next process would otherwise treat
+// that damage as old and ignore it (see [Node.mayHaveLost]), and might vote twice in a term.
 func (n *Node) expectAddedGroups(j *journal.Journal, self ring.NodeID) {
 	for _, p := range n.config.Map.PartitionsOf(self) {
-		if n.config.Map.IsFounding(p) {
-			j.Expect(wire.Group(p))
-		}
+		j.Expect(wire.Group(p))
 	}
 }
 

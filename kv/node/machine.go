@@ -356,6 +356,9 @@ func (m *machine) CompareCommand() []byte { return m.store.CompareCommand() }
 // BeginsComparison implements [peer.Comparing].
 func (m *machine) BeginsComparison(command []byte) bool { return m.store.BeginsComparison(command) }
 
+// UsesData implements [peer.Comparing].
+func (m *machine) UsesData(request []byte) bool { return m.store.UsesData(request) }
+
 // CaptureComparable implements [peer.Comparing].
 func (m *machine) CaptureComparable() peer.Capture { return m.store.ComparableSnapshot() }
 

@@ -28,6 +28,7 @@ type hostedPeer struct {
 	evictable   peer.EvictableMemory // likewise
 	memoryBytes int                  // likewise
 	logMemory   peer.LogMemory       // likewise
+	hasLeader   bool                 // likewise
 	logLimits   peer.LogLimits       // as last sent
 }
 
@@ -123,7 +124,9 @@ func (n *Node) spawn(ctx actors.Context, group raft.GroupID, s raft.State) {
 		Scale:         n.config.Scale,
 		Headroom:      n.config.Headroom,
 	}
-	c.CompareInterval, c.Quarantined = n.config.CompareInterval, n.quarantined[group]
+	c.CompareInterval, c.Quarantined = n.config.CompareInterval, n.quarantined.reasons[group]
+	c.Opponents, c.CommitSaveInterval = n.quarantined.opponents[group], n.config.Raft.ElectionTimeout/2
+	delete(n.quarantined.opponents, group)
 	if !n.recovered && s.Vote.Term > 0 {
 		c.Waited = ctx.Now() - n.startedAt
 	}
@@ -204,6 +207,9 @@ func (n *Node) forwardLiveness(ctx actors.Context, m peer.NodeLiveness) {
 func (n *Node) leaderChanged(ctx actors.Context, m peer.LeaderInfo) {
 	if n.handover != nil {
 		n.handover.leaderChanged(ctx, m)
+	}
+	if i, hosted := n.find(m.Group); hosted {
+		n.peers[i].hasLeader = m.Leader != raft.None
 	}
 	p := wire.Partition(m.Group)
 	if p == ring.Directory {

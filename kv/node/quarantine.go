@@ -10,18 +10,24 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-func readQuarantined(files FileReader) map[raft.GroupID]raft.Index {
+// suspectReplicas holds what earlier processes have recorded about replicas whose data may be wrong.
+type suspectReplicas struct {
+	reasons   map[raft.GroupID]peer.Quarantine
+	opponents map[raft.GroupID][]raft.ID // until the group's peer has started
+}
+
+func readQuarantined(files FileReader) suspectReplicas {
 	if files == nil {
-		return nil
+		return suspectReplicas{}
 	}
 	names, _ := files.List() // the snapshot manager halts a node whose disk cannot be listed
-	return peer.QuarantinedIn(names)
+	return suspectReplicas{peer.QuarantinedIn(names), peer.OpponentsIn(names)}
 }
 
 // withholdSnapshots must directly follow the start of the snapshot manager, which answers other nodes before any peer runs.
 func (n *Node) withholdSnapshots(ctx actors.Context) {
 	var groups []raft.GroupID
-	for g := range n.quarantined { // any order: sorted below
+	for g := range n.quarantined.reasons { // any order: sorted below
 		groups = append(groups, g)
 	}
 	slices.Sort(groups)
@@ -35,7 +41,7 @@ func (n *Node) peerErased(ctx actors.Context, from actors.Ref, m peer.Erased) {
 	if !n.stopPeer(ctx, from, m.Group) {
 		return
 	}
-	delete(n.quarantined, m.Group)
+	delete(n.quarantined.reasons, m.Group)
 	n.spawn(ctx, m.Group, m.State)
 	n.checkMemory(ctx)
 	ctx.Send(from, message.StatusRequest{}) // a running status poll may have asked the old peer

@@ -25,12 +25,13 @@ type DiskLost struct{}
 
 // diskSpace holds the node's planner, and the parts of its plans that the node has already sent.
 type diskSpace struct {
-	planner  *space.Planner
-	limits   peer.DiskLimits   // the limits last sent to the peers
-	reserve  actors.Reserve    // the reserve last set on the disk
-	keepFree snapshot.KeepFree // the value last sent to the snapshot manager
-	logged   wire.DiskState    // the state that was logged last
-	nextLog  time.Duration     // until then, only a worse state is logged
+	planner   *space.Planner
+	limits    peer.DiskLimits   // the limits last sent to the peers
+	reserve   actors.Reserve    // the reserve last set on the disk
+	keepFree  snapshot.KeepFree // the value last sent to the snapshot manager
+	keepsLogs bool              // see [journal.Size]
+	logged    wire.DiskState    // the state that was logged last
+	nextLog   time.Duration     // until then, only a worse state is logged
 }
 
 // receiveSpace handles the messages about disk space.
@@ -44,6 +45,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		before := ring.Layout{Count: change.From, Rules: n.config.Map.Layout.Rules}
 		planner.SetSpreading(n.config.Map.Resizing() && change.Epoch != 0 && change.Spreads(before))
 		n.carryOut(ctx, planner.Tick(now, volume))
+		n.makeRoomForRepair(ctx)
 		n.tickArchive(ctx)
 		n.tickBacklogs(ctx)
 		n.rescueStranded(ctx)
@@ -56,6 +58,7 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		}
 	case journal.Size:
 		planner.ReportJournal(now, m)
+		n.space.keepsLogs = m.KeepsLogs
 	case snapshot.Transfers:
 		planner.ReportTransfers(m)
 	case DiskLost:
@@ -66,6 +69,20 @@ func (n *Node) receiveSpace(ctx actors.Context, m actors.Message) {
 		planner.ReportMember(m.Node, m.Disk)
 	}
 	n.carryOut(ctx, planner.Plan(now, volume))
+}
+
+// makeRoomForRepair lets the journal give up the logs that it keeps for damaged replicas, if they may block the repair.
+func (n *Node) makeRoomForRepair(ctx actors.Context) {
+	if !n.space.keepsLogs || n.space.logged == wire.DiskOK {
+		return
+	}
+	var led journal.Led
+	for _, p := range n.peers {
+		if p.hasLeader {
+			led = append(led, p.group)
+		}
+	}
+	ctx.Send(n.local(journal.Name), led)
 }
 
 func leftBehind(m ring.Map) (ids []actors.NodeID) {

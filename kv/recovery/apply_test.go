@@ -173,6 +173,19 @@ func TestQuarantinedReplicaIsUsedOnlyAlone(t *testing.T) {
 	}
 }
 
+func TestRecoveryKeepsOnlyOneOfTwoHistories(t *testing.T) {
+	dir := survivorWithLog(t, 1, "ww")
+	check(os.WriteFile(filepath.Join(dir, "files", "quarantine-1-2-conflict"), nil, 0o600))
+	p := must(NewPlan([]Report{inspect(dir), inspect(survivorWithLog(t, 2, "www"))}, ring.Map{})).Partitions[0]
+	if p.Outcome != MayLose || fmt.Sprint(p.Copies) != "[2]" {
+		t.Errorf("beside the other history: %+v", p)
+	}
+	p = must(NewPlan([]Report{inspect(dir)}, ring.Map{})).Partitions[0]
+	if fmt.Sprint(p.Copies) != "[1]" || p.Quarantined {
+		t.Errorf("alone: %+v", p)
+	}
+}
+
 // An unsynced volume skips fsync to speed up the tests. A process crash does not lose unsynced data.
 type unsynced struct{ disk.OS }
 type unsyncedFile struct{ disk.File }

@@ -63,6 +63,8 @@ type Replica struct {
 	Removed bool `json:"removed,omitzero"`
 	// Quarantined reports that the replica's data has differed from a majority's, which Hash does not show.
 	Quarantined bool `json:"quarantined,omitzero"`
+	// Conflict reports that it is quarantined because its log has committed entries that the other replicas have lost.
+	Conflict bool `json:"conflict,omitzero"`
 	// Cut, unless zero, is the entry after Readable. It has caused a panic, or the operator has named it.
 	Cut Position `json:"cut,omitzero"`
 	// Panicked reports that an entry or a snapshot has caused a panic. Panic is its message, which is not saved because it may
@@ -150,7 +152,7 @@ type source struct {
 	groups      map[raft.GroupID]journal.GroupState
 	snapshots   map[raft.GroupID][]string
 	cuts        map[int]raft.Index // by partition
-	quarantined map[raft.GroupID]raft.Index
+	quarantined map[raft.GroupID]peer.Quarantine
 	libraries   map[ID][]byte // of the groups that have been replayed
 }
 
@@ -224,7 +226,8 @@ func (s *source) replay(ctx context.Context, p int) (Replica, peer.StateMachine,
 		r.Panicked, r.Panic = true, state.bug.Error()
 	}
 	r.Removed = s.groups[wire.Group(p)].Tombstone != nil || !h.log.Floor.ReachedBy(r.Logged.Index, r.Logged.Term)
-	_, r.Quarantined = s.quarantined[wire.Group(p)]
+	quarantine, isQuarantined := s.quarantined[wire.Group(p)]
+	r.Quarantined, r.Conflict = isQuarantined, quarantine.Conflict
 	r.Voters, r.Outgoing = state.members.Voters, state.members.Outgoing
 	if p != ring.Directory {
 		if l := node.StoreOf(state.machine).Layout(); l.Number > 0 {

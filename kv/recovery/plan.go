@@ -264,6 +264,7 @@ func (s reportSet) assess(p int, movesKnown bool) (verdict Partition, elects boo
 	best := s.best(p).replica(p)
 	verdict = Partition{Partition: p, Last: best.Readable, Keys: best.Keys, DropsStep: best.DropsStep}
 	verdict.Copies, verdict.Quarantined = s.copiesOf(best)
+	verdict.Quarantined = verdict.Quarantined && !best.Conflict // its data is not suspect
 	var witnesses, healthy, cut []ring.NodeID
 	for i, report := range s.reports {
 		r := report.replica(p)
@@ -289,10 +290,11 @@ func (s reportSet) assess(p int, movesKnown bool) (verdict Partition, elects boo
 	quorum := func(of []ring.NodeID) bool {
 		return margin(of, voters) > 0 && (len(outgoing) == 0 || margin(of, outgoing) > 0)
 	}
+	hasTwoHistories := slices.ContainsFunc(s.reports, func(r Report) bool { return r.replica(p).Conflict })
 	_, moves := s.old.Move(p)
 	settled := movesKnown && !moves && len(outgoing) == 0 && ring.SameNodes(voters, s.old.OwnersOf(p))
 	switch {
-	case best.DropsStep:
+	case best.DropsStep, hasTwoHistories:
 		verdict.Outcome = MayLose
 	case quorum(witnesses), settled && margin(witnesses, voters) == 0:
 		verdict.Outcome = Complete

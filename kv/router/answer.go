@@ -24,6 +24,7 @@ const (
 	diskFull    // a replica has no disk space, so less load would not help
 	locked      // a key is locked, or the coordinator cannot reach a partition
 	premature   // the partition has yet to reach the feature level of the command
+	disputed    // the replicas hold different data, and no majority has decided
 	handingOver // the leader takes no commands for a moment, although it has capacity
 	ahead       // the node has yet to verify the stamp that a user's request names
 	denied      // the user may not send the request
@@ -54,6 +55,8 @@ func classify(r *message.Response) answer {
 			return locked
 		case message.Premature:
 			return premature
+		case message.Disputed:
+			return disputed
 		case message.HandingOver:
 			return handingOver
 		case message.Ahead:

@@ -49,6 +49,10 @@ var ErrDiskFull = errors.New("the disk of a node that holds the key is full")
 var ErrNotUpgraded = errors.New("the cluster's feature level is too low for this command: " +
 	"start or remove the nodes that understudy status reports as down, or " + level.Remedy)
 
+// ErrDisputed reports that a partition refuses data commands until a majority or an operator decides which replica is right.
+var ErrDisputed = errors.New("the partition's replicas hold different data: start its missing nodes, " +
+	"or run understudy compare and then understudy node trust")
+
 // ErrToken reports that [SessionConfig.After] is not a token of this cluster. The code is [Invalid].
 var ErrToken = errors.New("invalid session token")
 

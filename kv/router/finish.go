@@ -141,6 +141,8 @@ func (c *Call) timeoutCause() error {
 	switch {
 	case c.obstacle == premature:
 		return ErrNotUpgraded
+	case c.obstacle == disputed:
+		return ErrDisputed
 	case c.obstacle == ahead:
 		return errAhead
 	case c.obstacle == locked:
@@ -167,7 +169,7 @@ func (a *Actor) giveUp(c *Call, cause error) {
 	if c.obstacle == ahead {
 		a.forgetTime()
 	}
-	if c.heldUp() {
+	if c.heldUp() && c.obstacle != disputed {
 		a.failOverloaded(c, cause)
 	} else {
 		a.fail(c, cause)

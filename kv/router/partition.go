@@ -249,7 +249,7 @@ func (p *partition) handleSearchResponse(ctx actors.Context, from actors.NodeID,
 	switch answer := classify(&r); answer {
 	case replied, working:
 		p.setLeader(from, relayed, detourTo, askedAt)
-	case overloaded, diskFull, locked, premature, handingOver: // only a leader gives these
+	case overloaded, diskFull, locked, premature, disputed, handingOver: // only a leader gives these
 		p.setLeader(from, relayed, detourTo, askedAt)
 		if answer == overloaded {
 			p.noteOverload()

@@ -177,7 +177,7 @@ func (p *partition) screenSessionResponse(from actors.NodeID, c *Call, answer an
 		if c.stage == atReplica && c.sentTo == from {
 			c.attempt.refusedBy = from
 		}
-	case premature, locked, ahead:
+	case premature, locked, disputed, ahead:
 		c.obstacle = answer
 	case overloaded:
 		c.obstacle = answer

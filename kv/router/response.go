@@ -113,7 +113,7 @@ func (p *partition) handleResponse(ctx actors.Context, from actors.NodeID, c *Ca
 		}
 	case premature:
 		p.handlePremature(from, c)
-	case overloaded, diskFull, handingOver, ahead:
+	case overloaded, diskFull, disputed, handingOver, ahead:
 		p.handleOverload(ctx, from, c, answer)
 	case notLeader, inDoubt:
 		p.retryElsewhere(from, c, actors.NodeID(r.Leader))

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/understudy-kv/understudy/raft/field"
 )
@@ -24,4 +25,14 @@ func (s *Store) CompareCommand() []byte {
 // BeginsComparison reports whether a logged command is the result of [Store.CompareCommand].
 func (s *Store) BeginsComparison(command []byte) bool {
 	return s.level >= FidelityLevel && bytes.HasPrefix(command, compareCommand)
+}
+
+// UsesData reports whether a command or a query reads, writes or moves the data of clients. Other commands only keep the cluster
+// working, for example by ending a round.
+func (s *Store) UsesData(command []byte) bool {
+	c := &s.inspected
+	defer c.release()
+	return c.decode(command) == nil && slices.ContainsFunc(c.Ops, func(o Op) bool {
+		return !o.Kind.IsControl() || o.Kind.is(carriesKeys) || o.Kind == Export || o.Kind == Import
+	})
 }

@@ -53,7 +53,7 @@ func record(seed uint64, turns int) *recording {
 	}
 	w.settle()
 	for _, e := range r.tape.events {
-		if e.kind == removed {
+		if isComplete(e) {
 			r.switches++
 		}
 	}
@@ -249,7 +249,7 @@ func TestCrashCheckFindsBrokenJournal(t *testing.T) {
 		},
 	}
 	for name, broken := range cases { // any order: the cases are independent
-		r := record(1, 120)
+		r := record(2, 120) // a run in which generations are removed while no group is damaged
 		r.tape.events = broken(r.tape.events)
 		if e := enumerate(r, 6); e.fault == nil {
 			t.Errorf("%s: not found on %d disks", name, e.tried)

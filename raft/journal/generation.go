@@ -20,6 +20,7 @@ type generation struct {
 	bytes       int    // total size of its records
 	copiedBytes int    // the part of bytes that was copied from earlier generations
 	announced   bool   // peers have been warned of the coming compaction
+	hasLost     bool   // it holds entries that an [Append] with Lost has discarded
 	places      places
 }
 
@@ -237,7 +238,7 @@ func (g *group) nextPiece(id raft.GroupID, generation uint64, bytesLeft int) Cha
 		g.copiedBytes = 0
 	}
 	c := Change{Append: Append{Group: id, Save: raft.Save{
-		Vote: g.state.Vote, Snapshot: g.state.Snapshot, Damaged: g.state.Damaged,
+		Vote: g.state.Vote, Snapshot: g.state.Snapshot, Commit: g.state.Commit, Damaged: g.state.Damaged,
 	}}}
 	rest := g.state.Entries[g.copied-g.state.Snapshot.Index:]
 	if len(rest) > 0 {
@@ -273,9 +274,10 @@ func (j *Journal) switchGeneration(ctx actors.Context) {
 	n.append(ctx.Disk(), appendComplete(nil))
 	n.copiedBytes = n.bytes
 	if j.recovery != nil {
-		j.obsolete = j.unusedLogs()
+		j.retire(ctx, j.unusedLogs(), true)
 	} else {
-		j.obsolete, j.space.replaced = []string{j.current.log}, j.current.bytes
+		j.retire(ctx, []string{j.current.log}, j.current.hasLost)
+		j.space.replaced = j.current.bytes
 	}
-	j.current, j.next = n.generation, nil
+	j.current, j.next, j.switched = n.generation, nil, true
 }

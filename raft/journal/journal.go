@@ -130,6 +130,8 @@ type Journal struct {
 	next         *nextGeneration // nil unless a compaction is in progress
 	highest      uint64          // the highest generation number so far; numbers are never reused
 	obsolete     []string        // logs to remove after the running sync
+	kept         []string        // replaced logs that a damaged group may need
+	switched     bool            // the current generation is new, and its first sync has not begun
 	space        spaceState
 	sinceCompact int // bytes written since peers were last asked for snapshots
 
@@ -201,6 +203,8 @@ func (j *Journal) Receive(ctx actors.Context, from actors.Ref, m actors.Message)
 		j.logRemoved(ctx, m)
 	case Renew:
 		j.space.renew, j.space.optional, j.space.postponed = true, m.Optional, false
+	case Led:
+		j.releaseKept(m)
 	case checkStall:
 		j.checkStall(ctx, m)
 	}
@@ -216,7 +220,8 @@ func (j *Journal) Flush(ctx actors.Context) {
 		if j.next.complete() {
 			j.switchGeneration(ctx)
 		}
-		if len(j.pending)+len(j.obsolete) > 0 {
+		j.releaseKept(nil)
+		if len(j.pending)+len(j.obsolete) > 0 || j.switched {
 			j.write(ctx)
 			j.stall.begin(ctx, j.lastSync)
 		}
@@ -257,6 +262,7 @@ func (j *Journal) append(ctx actors.Context, from actors.Ref, a Append) {
 	if a.Lost {
 		assert(a.Save.Damaged, "a group that is lost and not damaged")
 		ctx.Mark(markLost)
+		j.current.hasLost = true
 		delete(j.replay.groups, a.Group)
 		delete(j.current.places, a.Group)
 	}
@@ -299,6 +305,7 @@ func (j *Journal) skipCopy(g *group) {
 // of its appends.
 func (j *Journal) write(ctx actors.Context) {
 	j.lastSync++
+	j.switched = false
 	j.batcher.buffer = j.reusable
 	if j.next.isOpen() && !j.pendingFitsTwice(ctx) {
 		j.next.outgrown = true

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/understudy-kv/understudy/raft"
+	"github.com/understudy-kv/understudy/raft/field"
 )
 
 // The kinds of records.
@@ -45,7 +46,8 @@ const (
 	maxChangeBytes   = 96 // a change, excluding its snapshot, entries and tombstone
 	maxPositionBytes = 64 // a snapshot, excluding its configuration
 	maxMemberBytes   = 12 // a member of a configuration
-	maxSnapshotBytes = maxPositionBytes + 4*64*maxMemberBytes
+	maxStartBytes    = 32 // a term start of a snapshot
+	maxSnapshotBytes = maxPositionBytes + 4*64*maxMemberBytes + raft.MaxTermStarts*maxStartBytes
 )
 
 // This fails to compile unless an append with a snapshot and one entry of the maximum size fits in a batch.
@@ -88,13 +90,38 @@ func appendChange(b []byte, c Change, appended func(e raft.Entry, end int)) []by
 	if f := c.Save.Floor; f.Index > 0 {
 		b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(f.Index)), uint64(f.Term))
 	}
-	b = appendSized(b, c.Save.Vote)
+	b = appendSized(b, voteAndCommit{c.Save.Vote, c.Save.Commit})
 	if c.Save.Snapshot.Index > 0 {
 		b = appendSized(b, c.Save.Snapshot)
 	} else {
 		b = append(b, 0, 0, 0, 0)
 	}
 	return appendEntries(b, c.before, c.Save.Entries, appended)
+}
+
+// voteAndCommit encodes the commit index as a further field of the vote, which earlier releases skip.
+type voteAndCommit struct {
+	vote   raft.Vote
+	commit raft.Index
+}
+
+const commitField = 3
+
+func (v voteAndCommit) AppendTo(b []byte) []byte {
+	return field.AppendNumber(v.vote.AppendTo(b), commitField, uint64(v.commit))
+}
+
+func decodeVoteAndCommit(b []byte) (v voteAndCommit, err error) {
+	if v.vote, err = raft.DecodeVote(b); err != nil {
+		return v, err
+	}
+	d := field.NewReader(b)
+	for d.Next() {
+		if d.Number == commitField {
+			v.commit = raft.Index(d.Uint())
+		}
+	}
+	return v, d.Err("commit index")
 }
 
 // flags returns the flags of a change that is not a removal.
@@ -149,7 +176,7 @@ func sizeOfSnapshot(s raft.Snapshot) int {
 	if s.Index == 0 {
 		return 0
 	}
-	return maxPositionBytes + sizeOfMembers(s.Configuration)
+	return maxPositionBytes + sizeOfMembers(s.Configuration) + maxStartBytes*len(s.TermStarts)
 }
 
 // sizeOfMembers returns an upper bound of the encoded size of c.
@@ -346,7 +373,8 @@ func (d *decoder) change() Change {
 		c.Save.Floor = raft.Floor{Index: raft.Index(d.uvarint()), Term: raft.Term(d.uvarint())}
 		d.check(c.Save.Floor.Index != 0 && c.Save.Floor.Term != 0)
 	}
-	c.Save.Vote = sized(d, raft.DecodeVote)
+	v := sized(d, decodeVoteAndCommit)
+	c.Save.Vote, c.Save.Commit = v.vote, v.commit
 	if encoded := d.take(d.size()); len(encoded) > 0 {
 		var err error
 		c.Save.Snapshot, err = raft.DecodeSnapshot(encoded)

@@ -19,7 +19,7 @@ import (
 //  4. If it is incomplete or damaged, open the previous generation. If there is none and no log was damaged, halt the
 //     node, because an incomplete generation always has a predecessor.
 //  5. After damage, replay the readable records of all opened generations, oldest first, as far as they are consistent.
-//  6. Write the result as a new generation. The damaged logs are kept until it is complete.
+//  6. Write the result as a new generation. The damaged logs are kept until their groups are repaired: see kept.go.
 type recovery struct {
 	unopened []generation // newest first
 	opened   []logContent // the incomplete or damaged logs and those needed to repair them; newest first
@@ -120,8 +120,8 @@ func (j *Journal) logOpened(ctx actors.Context, m actors.LogOpened) {
 	}
 }
 
-// useGeneration finishes recovery with the newest complete generation. It removes the older generations, which are
-// obsolete, and the newer ones, which were never finished.
+// useGeneration finishes recovery with the newest complete generation. It removes the newer generations, which were
+// never finished, and the older ones, unless an earlier process may have kept them.
 func (j *Journal) useGeneration(ctx actors.Context, s *scan) {
 	if len(j.recovery.opened) > 0 {
 		ctx.Mark(markUnfinishedDropped)
@@ -130,7 +130,9 @@ func (j *Journal) useGeneration(ctx actors.Context, s *scan) {
 		ctx.Mark(markReplacedLeft)
 	}
 	j.current, j.replay = s.generation, &s.replay
-	j.obsolete = j.unusedLogs()
+	unused, unfinished := j.unusedLogs(), len(j.recovery.opened)
+	j.retire(ctx, unused[:unfinished], false)
+	j.retire(ctx, unused[unfinished:], true)
 	j.removeObsolete(ctx.Disk())
 	if s.records == 0 {
 		j.current.append(ctx.Disk(), appendHeader(nil, s.number, false))

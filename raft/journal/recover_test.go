@@ -75,7 +75,7 @@ func TestDamagedJournalBeginsNextGeneration(t *testing.T) {
 		{Group: 1, State: raft.State{Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{entry(1, 1), entry(2, 1)}, Damaged: true}},
 		{Group: 3, State: raft.State{Vote: raft.Vote{Term: 1}, Entries: []raft.Entry{entry(1, 1)}, Damaged: true}},
 	}
-	if !reflect.DeepEqual(r.States, want) || !slices.Equal(w.names(), []string{"journal-2"}) {
+	if !reflect.DeepEqual(r.States, want) || !slices.Equal(w.names(), []string{"journal-1", "journal-2"}) {
 		t.Errorf("%v; recovered %+v", w.names(), r.States)
 	}
 
@@ -197,7 +197,7 @@ func TestDamageBeforeIncompleteGeneration(t *testing.T) {
 	w.damaged("journal-1", len(first), first...)
 	w.put("journal-2", second...)
 	got := w.repaired(t)[0].State
-	if !slices.Equal(w.names(), []string{"journal-3"}) {
+	if !slices.Equal(w.names(), []string{"journal-1", "journal-2", "journal-3"}) {
 		t.Errorf("there are %v", w.names())
 	}
 	if n := len(got.Entries); got.Vote.Term != 9 || got.Entries[n-1].Term != 9 || int(got.Entries[n-1].Index) != n {

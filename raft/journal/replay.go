@@ -201,6 +201,7 @@ func (g *group) apply(c Change) error {
 		return err
 	}
 	g.truncateAndAppend(c.Save.Entries)
+	g.state.Commit = min(c.Save.Commit, g.last()) // c may be only the first part of a save or of a copy
 	g.state.Damaged = c.Save.Damaged
 	return g.setFloor(c.Save.Floor)
 }

@@ -51,6 +51,7 @@ func (s *scan) add(record []byte) {
 
 // apply replays one change of a record. The argument following is [decoder.following].
 func (s *scan) apply(c Change, recordBytes int, following []int) error {
+	s.hasLost = s.hasLost || c.Lost
 	if c.Save.Snapshot.Index > 0 {
 		s.places.forget(c.Group, c.Save.Snapshot.Index)
 	}

@@ -19,6 +19,8 @@ type Size struct {
 	Renewed bool
 	// Postponed reports that it has declined for the sake of such entries.
 	Postponed bool
+	// KeepsLogs reports that old logs, which Bytes and Extra leave out, are kept for a damaged group: see [Led].
+	KeepsLogs bool
 }
 
 // spaceState is what a journal knows about its use of the volume.
@@ -105,7 +107,7 @@ func (j *Journal) reportSize(ctx actors.Context) {
 	}
 	s := &j.space
 	m := Size{Bytes: j.current.bytes, Renewed: s.renewing && j.next == nil && len(j.obsolete)+s.removals == 0}
-	m.Postponed = m.Renewed && s.postponed
+	m.Postponed, m.KeepsLogs = m.Renewed && s.postponed, len(j.kept) > 0
 	if len(j.obsolete)+s.removals == 0 {
 		s.replaced, s.abandoned = 0, 0
 	}
@@ -117,7 +119,7 @@ func (j *Journal) reportSize(ctx actors.Context) {
 		m.Extra += j.next.bytes
 	}
 	moved := func(now, before int) bool { return max(now-before, before-now) > before/32 }
-	if m.Renewed || moved(m.Bytes, s.reported.Bytes) || moved(m.Extra, s.reported.Extra) {
+	if m.Renewed || m.KeepsLogs != s.reported.KeepsLogs || moved(m.Bytes, s.reported.Bytes) || moved(m.Extra, s.reported.Extra) {
 		s.reported, s.renewing = m, s.renewing && !m.Renewed
 		ctx.Send(j.config.Owner, m)
 	}

@@ -21,6 +21,10 @@ type Comparison struct {
 	Overdue bool
 	// Differs reports that another replica had another digest, and that no complete comparison has found them equal since.
 	Differs bool
+	// Disputed reports that no majority has decided such a difference, so that the replica refuses requests that use data.
+	Disputed bool
+	// Conflict reports that the replica is [Quarantined] because the others have lost committed entries, up to Entry.
+	Conflict bool
 }
 
 // A ComparisonStage says how far a replica has come with a comparison.
@@ -42,7 +46,9 @@ func (c Comparison) appendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 4, c.Digest)
 	b = field.AppendNumber(b, 5, uint64(c.Age))
 	b = field.AppendBool(b, 6, c.Overdue)
-	return field.AppendBool(b, 7, c.Differs)
+	b = field.AppendBool(b, 7, c.Differs)
+	b = field.AppendBool(b, 8, c.Disputed)
+	return field.AppendBool(b, 9, c.Conflict)
 }
 
 func (c *Comparison) decode(b []byte) error {
@@ -63,6 +69,10 @@ func (c *Comparison) decode(b []byte) error {
 			c.Overdue = d.Bool()
 		case 7:
 			c.Differs = d.Bool()
+		case 8:
+			c.Disputed = d.Bool()
+		case 9:
+			c.Conflict = d.Bool()
 		}
 	}
 	return d.Err("comparison")
@@ -95,13 +105,18 @@ type RebuildRequest struct {
 	// Comparison, and has found a difference. A leader hands over to Trusted. A follower of Trusted is quarantined if it differs.
 	Trusted    raft.ID
 	Comparison raft.Index
+	// Source, unless zero, makes this a request to a running replica that deletes nothing. If the replica's digest in Comparison
+	// equals the digest of Source, its dispute ends. Otherwise it adopts the data of Source, which must be its leader. For that, it
+	// sends Source a request with its last entry in Applied, and gets the offer of a newer snapshot.
+	Source raft.ID
 }
 
 // AppendTo appends the encoding of q to b.
 func (q RebuildRequest) AppendTo(b []byte) []byte {
 	b = field.AppendNumber(b, 1, uint64(q.Applied))
 	b = field.AppendNumber(b, 2, uint64(q.Trusted))
-	return field.AppendNumber(b, 3, uint64(q.Comparison))
+	b = field.AppendNumber(b, 3, uint64(q.Comparison))
+	return field.AppendNumber(b, 4, uint64(q.Source))
 }
 
 // DecodeRebuildRequest is the inverse of [RebuildRequest.AppendTo].
@@ -115,6 +130,8 @@ func DecodeRebuildRequest(b []byte) (q RebuildRequest, err error) {
 			q.Trusted = raft.ID(d.Uint())
 		case 3:
 			q.Comparison = raft.Index(d.Uint())
+		case 4:
+			q.Source = raft.ID(d.Uint())
 		}
 	}
 	return q, d.Err("rebuild request")

@@ -357,6 +357,9 @@ const Blocked = "a key is locked, or another partition is unreachable"
 // Premature is the Body of an Overloaded response to a request that needs a higher feature level than the group has.
 const Premature = "the state machine is not upgraded yet"
 
+// Disputed is the Body of an Overloaded response to a request that would use data on which the replicas disagree.
+const Disputed = "the replicas hold different data"
+
 // Ahead is the Body of an Overloaded response to a user's request with a stamp that the node has yet to verify.
 const Ahead = "the request's timestamp is ahead of the cluster"
 

@@ -102,7 +102,7 @@ func (p *Peer) snapshotStage() message.CatchUpStage {
 	switch c := &p.catchUp; {
 	case p.restore.stage != restoreIdle:
 		return message.LoadingSnapshot
-	case p.status.Commit >= c.offered.Index:
+	case p.status.Commit >= c.offered.Index && !(p.input.Distrusted && c.offered.Index > p.applied):
 		return 0
 	case c.fetch.LacksSpace:
 		return message.AwaitingSpace

@@ -174,6 +174,7 @@ func (p *Peer) compareChecksums(ctx actors.Context, i raft.Index, over bool) {
 	p.checksums.mismatches++
 	if p.comparison.schedule.enabled { // a restart ends the stop below, but may not end the difference
 		p.comparison.noteDifference(ctx.Now())
+		p.judgeChecksums(ctx, differ, reported.confirm(own.Hash, voters))
 	}
 	if bits.OnesCount64(p.checksums.mismatches) == 1 { // a replica that has diverged may keep sending checksums
 		ctx.Log().Error("replicas of a group have diverged", p.config.Label, "entry", i,

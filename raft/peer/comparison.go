@@ -23,6 +23,8 @@ type Comparing interface {
 	// CaptureComparable is like Capture, but its bytes depend on nothing except the log. Only one capture of either kind is
 	// open at a time.
 	CaptureComparable() Capture
+	// UsesData reports whether a command or a query is refused while the replicas differ and no majority decides.
+	UsesData(request []byte) bool
 }
 
 // A Digest is the hash of a replica's state after the entry that began a comparison.
@@ -198,9 +200,10 @@ func (p *Peer) receiveDigest(ctx actors.Context, from actors.Ref, m Digest) {
 		ctx.Log().Error("two replicas hold different data; please report this", p.config.Label, "entry", c.entry, "other", id)
 	}
 	if p.isOutvoted() { // also after an equal digest, because its sender may turn out to be a copy
-		p.quarantine(ctx)
+		p.quarantine(ctx, Quarantine{Entry: c.entry})
 		return
 	}
+	p.judgeDigest(ctx, id)
 	p.maybeCompleteComparison(ctx)
 }
 
@@ -216,9 +219,7 @@ func (p *Peer) maybeCompleteComparison(ctx actors.Context) {
 	}
 	ctx.Mark(markCompared)
 	c.stage = message.Compared
-	c.differs = slices.ContainsFunc(members, func(id raft.ID) bool {
-		return !c.lacks(id) && c.digests[id].hash != p.ownDigest().Hash
-	})
+	c.differs = c.hasOtherDigest(p.ownDigest().Hash)
 	if !c.differs {
 		c.witness = p.config.Raft.ID
 	}
@@ -238,19 +239,29 @@ func (c *comparison) lacks(id raft.ID) bool {
 	return !known
 }
 
-// isOutvoted reports whether the voters confirm another digest than the replica's own, and the outgoing voters too.
+func (c *comparison) hasOtherDigest(hash uint64) bool {
+	return slices.ContainsFunc(c.members.Members(), func(id raft.ID) bool { return !c.lacks(id) && c.digests[id].hash != hash })
+}
+
+// confirms reports whether the voters confirm a digest, and the outgoing voters too.
+func (c *comparison) confirms(hash uint64) bool {
+	m := &c.members
+	return c.digests.confirm(hash, m.Voters) && (!m.Joint() || c.digests.confirm(hash, m.Outgoing))
+}
+
+// isOutvoted reports whether another digest than the replica's own is confirmed.
 func (p *Peer) isOutvoted() bool {
-	digests, m := p.comparison.digests, &p.comparison.members
-	return slices.ContainsFunc(m.Voters, func(id raft.ID) bool {
-		hash := digests[id].hash
-		isConfirmed := digests.confirm(hash, m.Voters) && (!m.Joint() || digests.confirm(hash, m.Outgoing))
-		return isConfirmed && hash != p.ownDigest().Hash
+	c := &p.comparison
+	return slices.ContainsFunc(c.members.Voters, func(id raft.ID) bool {
+		hash := c.digests[id].hash
+		return c.confirms(hash) && hash != p.ownDigest().Hash
 	})
 }
 
 func (p *Peer) comparisonStatus(now time.Duration) message.Comparison {
 	c := &p.comparison
-	s := message.Comparison{Entry: c.entry, Stage: c.stage, Digest: p.ownDigest().Hash, Differs: c.differs}
+	s := message.Comparison{Entry: c.entry, Stage: c.stage, Digest: p.ownDigest().Hash, Differs: c.differs, Disputed: p.isDisputed()}
+	s.Conflict = p.config.Quarantined.Conflict
 	s.Age, s.Overdue = c.schedule.age(now), p.running() && c.schedule.isOverdue(now)
 	if c.digest != nil {
 		s.Percent = c.digest.percent()

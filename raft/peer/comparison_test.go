@@ -25,6 +25,8 @@ type comparingTape struct {
 func (m *comparingTape) CompareCommand() []byte         { return []byte("compare") }
 func (m *comparingTape) BeginsComparison(c []byte) bool { return string(c) == "compare" }
 
+func (m *comparingTape) UsesData(request []byte) bool { return len(request) > 0 }
+
 func (m *comparingTape) CaptureComparable() peer.Capture {
 	m.open++
 	return comparableCapture{m}
@@ -166,12 +168,13 @@ func TestAQuarantineIsRecordedUntilTheDataIsErased(t *testing.T) {
 	rebuild, vote := message.RebuildRequest{Applied: s.raft().Delivered}, s.raft().Vote
 	s.turn(rebuild) // it is running
 	s.digestFrom(2, 1)
+	s.files.requests = nil // those that record the dispute
 	s.digestFrom(3, 1)
 	s.turn(actors.FileSealed{File: file, Err: errors.New("no space")}, message.RebuildRequest{Applied: 1})
 	s.pass(2 * election)
 	s.turn(actors.FileRemoved{File: file})
 	expect(t, "the disk's requests", s.files.requests, "write "+file, "seal "+file, "remove "+file, "write "+file, "seal "+file)
-	if got := peer.QuarantinedIn([]string{"snapshot-1-2-3", file}); len(got) != 1 || got[group] != 2 {
+	if got := peer.QuarantinedIn([]string{"snapshot-1-2-3", file}); len(got) != 1 || got[group] != (peer.Quarantine{Entry: 2}) {
 		t.Errorf("the files name %v", got)
 	}
 	if got := saves(s.take()); len(got) > 0 {
@@ -186,7 +189,7 @@ func TestAQuarantineIsRecordedUntilTheDataIsErased(t *testing.T) {
 	s.turn(journal.Saved{})
 	expect(t, "after the log", append(kinds(s.take()), s.files.requests...), "snapshot.Drop", "snapshot.AwaitRemovals")
 	s.turn(snapshot.RemovalsDone{})
-	expect(t, "after the snapshots", append(kinds(s.take()), s.files.requests...), "remove "+file)
+	expect(t, "after the snapshots", append(kinds(s.take()), s.files.requests...), "remove dispute-7-2", "remove "+file)
 	s.turn(actors.FileRemoved{File: file})
 	expect(t, "at last", kinds(s.take()), "peer.Erased")
 }

@@ -59,9 +59,13 @@ type Config struct {
 	Logs LogLimits
 	// CompareInterval is the time from one comparison of the replicas to the next. If it is zero, they begin only on request.
 	CompareInterval time.Duration
-	// Quarantined, unless zero, is the entry after which the replica's data was found to differ: see [QuarantinedIn]. The
-	// replica then does not start, and the owner must send its snapshot manager a Withhold.
-	Quarantined raft.Index
+	// Quarantined, unless zero, keeps the replica from starting: see [QuarantinedIn]. The owner must then send its snapshot
+	// manager a Withhold.
+	Quarantined Quarantine
+	// Opponents are the replicas with which an earlier process was in dispute: see [OpponentsIn]. The peer owns the list.
+	Opponents []raft.ID
+	// CommitSaveInterval is the least time between two saves that record only the commit index. Zero means that there are none.
+	CommitSaveInterval time.Duration
 	// OnLongJob, unless nil, is called in each turn of a [Job] that has lasted for a while. It must not block.
 	OnLongJob func()
 	// Scale reduces the peer's page sizes, buffers and checksum interval. It is for simulations, and must be the same

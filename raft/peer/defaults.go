@@ -114,3 +114,4 @@ func (Defaults) Mirrors() message.Mirrors           { return message.Mirrors{} }
 func (Defaults) CompareCommand() []byte       { return nil }
 func (Defaults) BeginsComparison([]byte) bool { return false }
 func (Defaults) CaptureComparable() Capture   { return nil }
+func (Defaults) UsesData(request []byte) bool { return len(request) > 0 }

@@ -10,7 +10,7 @@ import (
 // would be answered in the same turn. Messages in the mailbox do not matter: they might as well be on the network.
 func (p *Peer) Answer(ctx actors.Context, question actors.Message) bool {
 	r, ok := question.(*message.DirectRead)
-	if !ok || !p.features.direct || !p.running() || p.halfApplied() {
+	if !ok || !p.features.direct || !p.running() || p.halfApplied() || p.isDisputed() {
 		return false
 	}
 	defer p.postponePanic()

@@ -11,8 +11,7 @@ import (
 // once.
 func (p *Peer) start(ctx actors.Context) {
 	p.startedAt = ctx.Now() - p.config.Waited
-	if p.config.Quarantined != 0 {
-		p.comparison.entry = p.config.Quarantined
+	if p.config.Quarantined.Entry != 0 {
 		p.stopForQuarantine(ctx)
 		return
 	}

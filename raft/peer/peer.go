@@ -85,6 +85,9 @@ type Peer struct {
 	catchUp      catchUpState
 	checksums    checksums
 	comparison   comparison
+	dispute      dispute
+	adoption     adoption
+	commitSave   commitSave
 	leaderInfo   LeaderInfo  // as last sent to the owner
 	clockOffset  ClockOffset // likewise
 	memoryBytes  int         // likewise
@@ -109,6 +112,7 @@ func New(c Config) *Peer {
 		input:      raft.Input{MovedTo: c.MovedTo, SharesJournal: c.SharesJournal},
 	}
 	p.comparison.schedule, p.comparison.witness = newComparisonSchedule(&c), c.Raft.ID
+	p.dispute.opponents, p.comparison.differs = c.Opponents, len(c.Opponents) > 0
 	p.input.IsSnapshotStale = p.isSnapshotStale
 	p.setMachine(c.Machine)
 	p.config.Machine = nil // it must not stay in memory once a snapshot has replaced it
@@ -204,6 +208,7 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 		return
 	case NodeLiveness:
 		p.sendToMetNodes(ctx, m.Unmet)
+		p.hastenDispute(ctx.Now())
 		if p.stopReason == "" {
 			p.input.Liveness = append(p.input.Liveness, raft.Liveness{ID: raft.ID(m.Node), Silent: m.Silent})
 		}
@@ -253,7 +258,11 @@ func (p *Peer) receive(ctx actors.Context, from actors.Ref, m actors.Message) {
 	case message.CompareRequest:
 		p.receiveCompareRequest(ctx, m)
 	case message.RebuildRequest:
-		p.yieldToTrusted(ctx, m)
+		p.receiveRebuildRequest(ctx, from, m)
+	case actors.FileSealed:
+		if m.Err != nil {
+			ctx.Log().Error("cannot record a dispute, so a restart would end it until the next comparison", p.config.Label, "error", m.Err)
+		}
 	case journal.Saved:
 		p.input.Saved = m.Number
 		p.removeOldSnapshots(ctx, m.Number)

@@ -3,6 +3,7 @@ package peer
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/raft"
@@ -11,24 +12,34 @@ import (
 	"github.com/understudy-kv/understudy/raft/snapshot"
 )
 
-// A replica is quarantined if its data differs from a majority of witnesses, or from the leader that an operator trusts. It
-// stops, withholds its snapshots, and seals a file that keeps it stopped after a restart. Its data stays on disk, because the
-// others may be wrong.
+// A replica is quarantined if its data differs from a majority of witnesses, or from the leader that an operator trusts, or if
+// its group has lost entries that it knows to be committed. It stops, withholds its snapshots, and seals a file that keeps it
+// stopped after a restart. Its data stays on disk, because the others may be wrong.
 //
 // An operator can have any stopped replica rebuilt. The peer then erases the replica's log, its snapshots and that file, in
 // this order, so that no crash leaves the data without the file. It continues as a damaged replica, which Raft repairs.
 
-// quarantineFormat names the file after the group and the comparison's entry. Its content is only for people.
-const quarantineFormat = "quarantine-%d-%d"
+// A Quarantine says why a replica is quarantined.
+type Quarantine struct {
+	// Entry began the comparison that has found the difference. After a Conflict, it is the [raft.Output.Conflict].
+	Entry    raft.Index
+	Conflict bool
+}
+
+// quarantineFormat names the file after the group and the entry, and conflictSuffix may follow. Its content is only for people.
+const (
+	quarantineFormat = "quarantine-%d-%d"
+	conflictSuffix   = "-conflict"
+)
 
 // QuarantinedIn returns the [Config.Quarantined] of each group that has one, given the sealed files of a disk.
-func QuarantinedIn(files []string) map[raft.GroupID]raft.Index {
-	entries := map[raft.GroupID]raft.Index{}
+func QuarantinedIn(files []string) map[raft.GroupID]Quarantine {
+	entries := map[raft.GroupID]Quarantine{}
 	for _, name := range files {
 		var group raft.GroupID
 		var entry raft.Index
 		if _, err := fmt.Sscanf(name, quarantineFormat, &group, &entry); err == nil {
-			entries[group] = entry
+			entries[group] = Quarantine{entry, strings.HasSuffix(name, conflictSuffix)}
 		}
 	}
 	return entries
@@ -55,7 +66,8 @@ const (
 // retryQuarantineFile is the message of a timer after the disk has failed to write or remove the file.
 type retryQuarantineFile struct{}
 
-func (p *Peer) quarantine(ctx actors.Context) {
+func (p *Peer) quarantine(ctx actors.Context, why Quarantine) {
+	p.config.Quarantined = why
 	ctx.Mark(markQuarantined)
 	ctx.Send(p.config.Snapshots, snapshot.Withhold{Group: p.config.Group})
 	p.writeQuarantineFile(ctx)
@@ -73,23 +85,31 @@ func (p *Peer) yieldToTrusted(ctx actors.Context, q message.RebuildRequest) {
 		p.input.Transfer = cmp.Or(p.input.Transfer, q.Trusted)
 	case p.status.Leader == q.Trusted && trusted.hash != p.ownDigest().Hash:
 		ctx.Log().Warn("an operator trusts another replica, whose data differs", p.config.Label, "trusted", q.Trusted)
-		p.quarantine(ctx)
+		p.quarantine(ctx, Quarantine{Entry: c.entry})
 	}
 }
 
 func (p *Peer) stopForQuarantine(ctx actors.Context) {
 	c := &p.comparison
-	c.stage, c.differs = message.Quarantined, true
+	c.entry, c.stage, c.differs = p.config.Quarantined.Entry, message.Quarantined, true
 	p.stop(ctx, p.quarantineReason())
 }
 
 func (p *Peer) quarantineReason() string {
+	if p.config.Quarantined.Conflict {
+		return fmt.Sprintf("it may hold the last copy of acknowledged writes, because the other replicas have lost committed entries up to %d: "+
+			"see docs/operate/recovery.md#if-the-others-have-lost-writes", p.config.Quarantined.Entry)
+	}
 	return fmt.Sprintf("its data after entry %d differs from the majority's, or from a trusted replica's: "+
-		"see docs/operate/recovery.md#if-replicas-differ", p.comparison.entry)
+		"see docs/operate/recovery.md#if-replicas-differ", p.config.Quarantined.Entry)
 }
 
 func (p *Peer) quarantineFile() string {
-	return fmt.Sprintf(quarantineFormat, p.config.Group, p.comparison.entry)
+	name := fmt.Sprintf(quarantineFormat, p.config.Group, p.config.Quarantined.Entry)
+	if p.config.Quarantined.Conflict {
+		name += conflictSuffix
+	}
+	return name
 }
 
 func (p *Peer) writeQuarantineFile(ctx actors.Context) {
@@ -101,7 +121,7 @@ func (p *Peer) writeQuarantineFile(ctx actors.Context) {
 func (p *Peer) receiveStopped(ctx actors.Context, m actors.Message) {
 	switch m := m.(type) {
 	case actors.FileSealed:
-		if m.Err != nil {
+		if m.Err != nil && m.File == p.quarantineFile() {
 			p.quarantineFileFailed(ctx, m.Err)
 		}
 	case retryQuarantineFile:
@@ -109,9 +129,12 @@ func (p *Peer) receiveStopped(ctx actors.Context, m actors.Message) {
 			ctx.Disk().RemoveFile(p.quarantineFile()) // a failed file takes no further writes
 		}
 	case actors.FileRemoved:
-		p.quarantineFileRemoved(ctx, m.Err)
+		if m.File == p.quarantineFile() {
+			p.quarantineFileRemoved(ctx, m.Err)
+		}
 	case message.RebuildRequest:
-		if p.erasing == notErasing && p.tombstone == nil && m.Trusted == raft.None && m.Applied == p.applied {
+		asksToErase := m.Trusted == raft.None && m.Source == raft.None && m.Applied == p.applied
+		if p.erasing == notErasing && p.tombstone == nil && asksToErase {
 			ctx.Log().Warn("deleting the data of a stopped replica, which an operator has asked to rebuild", p.config.Label)
 			p.erasing = erasingLog
 			p.discardLog(ctx)
@@ -125,6 +148,7 @@ func (p *Peer) receiveStopped(ctx actors.Context, m actors.Message) {
 	case snapshot.RemovalsDone:
 		if p.erasing == erasingSnapshots {
 			p.erasing = erasingQuarantine
+			p.endDispute(ctx)
 			ctx.Disk().RemoveFile(p.quarantineFile())
 		}
 	}

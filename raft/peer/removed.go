@@ -29,6 +29,7 @@ func (p *Peer) removeReplica(ctx actors.Context, t raft.Tombstone) {
 	}
 	ctx.Mark(markRemoved)
 	p.shutDown(ctx, "it was removed from its group")
+	p.endDispute(ctx)
 	p.tombstone = &t
 	ctx.Send(p.config.Journal, journal.Remove{Group: p.config.Group, Tombstone: t})
 }

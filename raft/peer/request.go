@@ -44,6 +44,7 @@ func (p *Peer) mayAccept(ctx actors.Context, q *message.Request, c client, isRel
 		p.respond(ctx, c, refusal("the session's position %d exceeds the limit of %d", max(q.Reached, q.Close), raft.MaxStamp))
 	case p.pendingRequests() >= p.config.MaxPending && !isRelease: // the pending requests may be waiting for the release
 		p.respond(ctx, c, overloaded)
+	case p.refuseDisputed(ctx, q, c):
 	case !p.hasState(), premature && p.leadingTerm() == 0:
 		p.respond(ctx, c, notLeader)
 	case premature:

@@ -33,6 +33,10 @@ func (p *Peer) Flush(ctx actors.Context) {
 	defer p.containPanic(ctx)
 	p.completeInput(ctx)
 	out := p.step(ctx)
+	if out.Conflict != 0 {
+		p.quarantine(ctx, Quarantine{Entry: out.Conflict, Conflict: true})
+		return
+	}
 	if out.Removed != nil {
 		p.send(ctx, out.Messages)
 		p.removeReplica(ctx, *out.Removed)
@@ -77,6 +81,7 @@ func (p *Peer) step(ctx actors.Context) *raft.Output {
 		}
 	}
 	p.input.Busy = len(p.backlog.entries) > 0 || p.backlog.yielding || !p.hasState()
+	p.input.Distrusted, p.input.SaveCommit = p.adoption.source != raft.None, p.commitSave.isDue(p.input.Now)
 	if len(p.space.limits.Full) > 0 && p.input.Now >= p.space.lean.due {
 		p.chooseLean(ctx)
 	}
@@ -183,9 +188,9 @@ func (p *Peer) maintain(ctx actors.Context, out *raft.Output) (deadline time.Dur
 	workDue := min(p.reportWork(ctx), p.requestPermit(ctx))
 
 	// Only one of the peer's own commands is in flight at a time. A comparison goes first, because the others may never pause.
-	comparisonDue := p.advanceComparison(ctx)
+	comparisonDue := min(p.advanceComparison(ctx), p.advanceDispute(ctx), p.advanceAdoption(ctx, out))
 	tickDue := min(p.manageEviction(ctx), p.maybeTick(ctx))
-	return min(captureDue, workDue, comparisonDue, tickDue)
+	return min(captureDue, workDue, comparisonDue, tickDue, p.planCommitSave(out))
 }
 
 // endTurn schedules a turn for the work that is left, sends the calls, notices and reports that are due, and sets the timer to

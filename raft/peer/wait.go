@@ -18,6 +18,8 @@ func (p *Peer) receiveWait(ctx actors.Context, q message.Request, c client) {
 	case p.leadingTerm() == 0:
 		p.respond(ctx, c, notLeader)
 		return
+	case q.Wait.Step == message.Try && p.refuseDisputed(ctx, &q, c): // its keys may only seem empty
+		return
 	case p.waitlist == nil:
 		p.waitlist = waitlist.New(p.machine, p.halfApplied, p.leadingTerm(), p.leadingSince, p.config.Scale)
 		p.waitlist.MaxBytes = p.config.Work.QueueBytes

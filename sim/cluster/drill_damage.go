@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/understudy-kv/understudy/actors"
 	"github.com/understudy-kv/understudy/kv/directory"
+	"github.com/understudy-kv/understudy/kv/router"
 	"github.com/understudy-kv/understudy/kv/store"
 	"github.com/understudy-kv/understudy/raft"
 	"github.com/understudy-kv/understudy/raft/journal"
@@ -20,16 +22,50 @@ import (
 )
 
 // compareUntil has the partition compared again and again, beside writes, until a condition holds.
-func (d *drill) compareUntil(done func() bool) bool { return d.compareBeside(d.write, done) }
+func (d *drill) compareUntil(done func() bool) bool {
+	return d.compareBeside(d.writeUnlessDisputed, done)
+}
 
-// writeUnderLoss is [drill.write] on a network that loses messages. Like an application, it repeats a write that has timed out.
-func (d *drill) writeUnderLoss() {
+// hasAltered reports whether a drill has changed the state of one of the group's replicas.
+func (f *storeFaults) hasAltered(g check.Group) bool {
+	return (f.damage != nil && f.damage.group == g) || (f.corruptedAt != 0 && f.corrupt.group == g)
+}
+
+// tryWrite submits a write, and waits for it. It returns nil as soon as the leader refuses data commands because of planted damage.
+func (d *drill) tryWrite() *request {
+	isRefused := func() bool {
+		leader := d.leader()
+		return leader != 0 && d.run.monitor.storeFaults.hasAltered(d.group()) && d.replicaOn(leader).Comparison.Disputed
+	}
+	if isRefused() {
+		return nil
+	}
 	q := d.newRequest(store.Op{Kind: store.Delete, Key: d.key("other")})
 	d.submit(d.run.clients[0], q)
-	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
-	if q.done && d.run.excuses(exempt.LossyDrill, outcomeUnknown(&q.Call)) {
-		d.write()
-	} else {
+	for range 2 * healLimit / electionTimeout {
+		if d.run.waitFor(func() bool { return q.done }, electionTimeout) {
+			break
+		}
+		if isRefused() {
+			return nil
+		}
+	}
+	return q
+}
+
+func (d *drill) writeUnlessDisputed() {
+	if q := d.tryWrite(); q != nil {
+		d.await(q)
+	}
+}
+
+// writeUnderLoss is [drill.writeUnlessDisputed] on a network that loses messages. Like an application, it repeats a write that has timed out.
+func (d *drill) writeUnderLoss() {
+	switch q := d.tryWrite(); {
+	case q == nil:
+	case q.done && d.run.excuses(exempt.LossyDrill, outcomeUnknown(&q.Call)):
+		d.writeUnlessDisputed()
+	default:
 		d.await(q)
 	}
 }
@@ -57,7 +93,10 @@ func (d *drill) damageMemory() {
 	damage := d.plantDamage(victim, voters, kind)
 	switch chance.IntN(3) {
 	case 0:
-		d.compareWithoutMajority(victim, sound)
+		if isRepaired := d.compareWithoutMajority(victim, sound, chance); isRepaired {
+			d.requireAgreement(victim)
+			return
+		}
 	case 1:
 		d.copyDamage(victim, sound[:len(sound)/2], chance.Chance(0.5))
 	}
@@ -111,7 +150,7 @@ func (d *drill) plantDamage(victim actors.NodeID, voters []actors.NodeID, kind s
 
 // compact makes replicas write a snapshot of everything that is committed.
 func (d *drill) compact(nodes ...actors.NodeID) {
-	d.write()
+	d.writeUnlessDisputed()
 	last := raft.Index(d.run.monitor.consensus.Committed(d.group()))
 	for _, n := range nodes {
 		d.run.eventually(healLimit, func() bool {
@@ -158,7 +197,7 @@ func (d *drill) copyDamage(victim actors.NodeID, followers []actors.NodeID, rest
 	for _, n := range followers {
 		d.run.boot(n)
 	}
-	d.write()
+	d.writeUnlessDisputed()
 	d.run.checkConvergence()
 	if restarts {
 		d.compact(followers...)
@@ -203,8 +242,9 @@ func (d *drill) keepQuarantined(victim actors.NodeID, chance *sim.Stream) {
 	}
 }
 
-// compareWithoutMajority takes so many sound replicas down that the others cannot outvote the damaged replica.
-func (d *drill) compareWithoutMajority(victim actors.NodeID, sound []actors.NodeID) {
+// compareWithoutMajority takes so many sound replicas down that the others cannot outvote the damaged replica. The partition
+// must then refuse reads. It reports whether an operator has repaired the replica before the others returned.
+func (d *drill) compareWithoutMajority(victim actors.NodeID, sound []actors.NodeID, chance *sim.Stream) (isRepaired bool) {
 	absent, witness := sound[:len(sound)/2], sound[len(sound)-1]
 	for _, n := range absent {
 		d.run.world.Crash(n)
@@ -212,10 +252,44 @@ func (d *drill) compareWithoutMajority(victim actors.NodeID, sound []actors.Node
 	noticed := d.compareUntil(func() bool { return d.replicaOn(witness).Comparison.Differs })
 	d.require(noticed, check.DamageContained, "node %v reports no difference from the damaged replica on node %v", witness, victim)
 	d.require(!d.stopped(victim), check.SoundNotAccused, "the replica on node %v stopped, although no majority differs from it", victim)
+	d.compareUntil(func() bool { return d.replicaOn(victim).Comparison.Differs })
+	d.requireRefusal()
+	if chance.Chance(0.5) {
+		d.sleep(electionTimeout) // until the disks have recorded the dispute
+		d.reboot(victim)
+		d.reboot(witness)
+		d.requireRefusal()
+	}
 	d.giveLead(witness) // a damaged leader could spread its damage to all replicas
+	if isRepaired = chance.Chance(0.5); isRepaired {
+		d.adoptFrom(witness, victim)
+	}
 	for _, n := range absent {
 		d.run.boot(n)
 	}
+	return isRepaired
+}
+
+func (d *drill) requireRefusal() {
+	q := d.newRequest(store.Op{Kind: store.Get, Key: d.key("a")})
+	d.submit(d.run.clients[0], q)
+	d.run.waitFor(func() bool { return q.done }, 2*healLimit)
+	d.require(errors.Is(q.Err, router.ErrDisputed), check.DamageContained, "a read of replicas that are known to differ ended with %v", q.Err)
+}
+
+// adoptFrom sends the requests of 'understudy node trust' for a damaged replica that the partition needs for its majority.
+func (d *drill) adoptFrom(trusted, n actors.NodeID) {
+	repaired := d.compareUntil(func() bool {
+		if len(d.damaged([]actors.NodeID{n})) == 0 {
+			return !d.replicaOn(trusted).Comparison.Disputed
+		}
+		d.giveLead(trusted)
+		d.run.world.Send(peerOf(n, d.partition), message.RebuildRequest{Source: raft.ID(trusted), Comparison: d.replicaOn(n).Comparison.Entry})
+		d.sleep(promptly)
+		return false
+	})
+	d.require(repaired, check.DamageContained, "the replica on node %v has not adopted the data of node %v", n, trusted)
+	d.write()
 }
 
 // requireContained checks that a quarantined replica neither answers reads nor supplies its snapshot, while the others serve.

@@ -442,7 +442,8 @@ func (o *monitor) answered(e *sim.Event, r message.Response) {
 		o.consensus.ReadAnswered(g, q)
 		o.protocol.ReadAnswered(g, q)
 	case r.Outcome != message.Overloaded:
-	case string(r.Body) == message.Blocked, string(r.Body) == message.Premature, string(r.Body) == message.DiskFull && o.limitedDisks:
+	case string(r.Body) == message.Blocked, string(r.Body) == message.Premature, string(r.Body) == message.DiskFull && o.limitedDisks,
+		string(r.Body) == message.Disputed && o.storeFaults.hasAltered(g):
 		o.protocol.CommandHeldBack(g, n)
 	default:
 		o.protocol.CommandRefused(g, n)

@@ -1,6 +1,7 @@
 package systemtest
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -44,6 +45,44 @@ func testWrongValue(t *testing.T, program string) {
 	run(cli.ExitOK, `"result":"equal"`, "node", "rebuild", "3", "--json")
 	c.awaitHealth("/readyz")
 	c.expect("GET k1", "right")
+}
+
+// testUndecidedDifference needs a binary from buildWithBugs.
+func testUndecidedDifference(t *testing.T, program string) {
+	c := startBuggyCluster(t, program)
+	run := func(code int, want string, args ...string) {
+		t.Helper()
+		runProgram(t, program, code, want, append(args, "--addr", c.PeerAddress(1), "--timeout", "15s")...)
+	}
+	requireRefusal := func(node int) {
+		t.Helper()
+		eventually(t, "the partition refuses a read", func() bool {
+			got, err := c.ask(node, "GET k1")
+			if err == nil {
+				t.Fatalf("node %d has returned %q", node+1, got)
+			}
+			return strings.Contains(err.Error(), "understudy node trust")
+		})
+	}
+	c.awaitHealth("/readyz")
+	value := c.Dir(2) // only node 3 stores it wrongly
+	c.expect("SET k1 "+value, "OK")
+	c.End(0, syscall.SIGTERM)
+	run(cli.ExitFailure, "differs", "compare", "3")
+	requireRefusal(2)
+	c.restart(1, 2)
+	requireRefusal(1)
+	run(cli.ExitFailure, "data commands are refused", "status", "--check")
+	run(cli.ExitOK, "", "backup", filepath.Join(t.TempDir(), "backup.rdb"))
+
+	run(cli.ExitOK, "rebuilt partition 3 on node 3 from node 2", "node", "trust", "2", "--partition", "3")
+	c.restart(2)
+	for _, node := range []int{1, 2} {
+		eventually(t, "the partition serves the trusted value", func() bool {
+			got, _ := c.ask(node, "GET k1")
+			return got == value
+		})
+	}
 }
 
 // testCopiedWrongValue needs a binary from buildWithBugs.

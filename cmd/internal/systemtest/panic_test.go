@@ -158,6 +158,7 @@ func TestBugsInTheStore(t *testing.T) {
 	program := buildWithBugs(t)
 
 	t.Run("a comparison finds a wrong value", func(t *testing.T) { testWrongValue(t, program) })
+	t.Run("a partition refuses commands while no majority decides", func(t *testing.T) { testUndecidedDifference(t, program) })
 	t.Run("an operator trusts the only sound replica", func(t *testing.T) { testCopiedWrongValue(t, program) })
 
 	t.Run("recover cuts the log of partition 0", func(t *testing.T) {

@@ -109,7 +109,7 @@ groups:
           severity: critical
         annotations:
           summary: Replicas hold different data.
-          description: "A comparison in {{ $labels.job }} has found a difference. Run `understudy compare`."
+          description: "Replicas in {{ $labels.job }} differ, or most have lost acknowledged writes. Run `understudy status`."
           remedy: "Copy the data directories, find out which replicas are right, and rebuild the others. See docs/operate/recovery.md#if-replicas-differ"
 
       - alert: UnderstudyWritesRejected

@@ -16,12 +16,16 @@ type Comparison struct {
 	// has stopped.
 	Differs     bool `json:"differs,omitempty"`
 	Quarantined bool `json:"quarantined,omitempty"`
+	// Disputed reports that no majority has decided, so that this replica refuses data commands.
+	Disputed bool `json:"disputed,omitempty"`
+	// Conflict reports that the replica is quarantined because the others have lost committed entries of its log.
+	Conflict bool `json:"conflict,omitempty"`
 }
 
 func newComparison(c message.Comparison) Comparison {
 	return Comparison{
 		Age: Seconds(c.Age.Seconds()), Running: c.Stage == message.Digesting, Overdue: c.Overdue,
-		Differs: c.Differs, Quarantined: c.Stage == message.Quarantined,
+		Differs: c.Differs, Quarantined: c.Stage == message.Quarantined, Disputed: c.Disputed, Conflict: c.Conflict,
 	}
 }
 
@@ -30,21 +34,29 @@ func (p Partition) anyComparison(f func(Comparison) bool) bool {
 }
 
 // comparisonFindings reports the differences that no stopped replica explains.
-func (s Cluster) comparisonFindings() []finding {
-	var partitions []int
+func (s Cluster) comparisonFindings() (list []finding) {
+	var refusing, differing []int
 	for _, p := range s.Partitions {
 		isExplained := p.anyComparison(func(c Comparison) bool { return c.Quarantined })
-		if !isExplained && p.anyComparison(func(c Comparison) bool { return c.Differs }) {
-			partitions = append(partitions, p.Partition)
+		switch {
+		case p.anyComparison(func(c Comparison) bool { return c.Disputed && !c.Quarantined }):
+			refusing = append(refusing, p.Partition)
+		case !isExplained && p.anyComparison(func(c Comparison) bool { return c.Differs }):
+			differing = append(differing, p.Partition)
 		}
 	}
-	if len(partitions) == 0 {
-		return nil
+	const found = ": a comparison has found replicas with different data"
+	if len(refusing) > 0 {
+		list = append(list, finding{
+			cause: GroupNames(refusing) + found + ", and no majority decides", consequence: "data commands are refused",
+			remedy: "start any missing nodes, or run 'understudy compare' and then 'understudy node trust' with a node that is right",
+			effect: "data commands in these partitions fail with CLUSTERDOWN", outlook: "it ends when a majority agrees, or when you trust a node",
+		})
 	}
-	return []finding{{
-		cause: GroupNames(partitions) + ": a comparison has found replicas with different data", remedy: "run 'understudy compare'",
-		effect: "reads may return wrong data",
-	}}
+	if len(differing) > 0 {
+		list = append(list, finding{cause: GroupNames(differing) + found, remedy: "start any missing nodes, and run 'understudy compare'"})
+	}
+	return list
 }
 
 func (s Cluster) comparisonNotes() []string {

@@ -148,9 +148,9 @@ func (n Node) serviceFindings(members []ring.NodeID) (list []finding) {
 // replicaFindings has one finding for the replicas of a node that have the same fault.
 func (s Cluster) replicaFindings() (list []finding) {
 	type fault struct {
-		node                        uint64
-		stopped                     string
-		damaged, alone, quarantined bool
+		node                                  uint64
+		stopped                               string
+		damaged, alone, quarantined, conflict bool
 	}
 	var faults []fault
 	groups := map[fault][]int{}
@@ -159,7 +159,7 @@ func (s Cluster) replicaFindings() (list []finding) {
 			if r.Stopped == "" && !r.Damaged {
 				continue
 			}
-			f := fault{r.Node, r.Stopped, r.Damaged && r.Stopped == "", r.Alone && r.Stopped == "", r.Comparison.Quarantined}
+			f := fault{r.Node, r.Stopped, r.Damaged && r.Stopped == "", r.Alone && r.Stopped == "", r.Comparison.Quarantined, r.Comparison.Conflict}
 			if groups[f] == nil {
 				faults = append(faults, f)
 			}
@@ -169,6 +169,10 @@ func (s Cluster) replicaFindings() (list []finding) {
 	for _, fault := range faults {
 		f := finding{cause: "replica stopped: " + fault.stopped, nodes: []ring.NodeID{fault.node}, impairs: true}
 		switch {
+		case fault.conflict:
+			f.effect = "acknowledged writes are missing from the data that the cluster serves"
+			f.action = fmt.Sprintf("stop node %d and copy its data directory. Then run 'understudy recover' on the copy to read these writes, "+
+				"and 'understudy node rebuild %d' to continue without them", fault.node, fault.node)
 		case fault.quarantined:
 			f.action = fmt.Sprintf("check with 'understudy compare' which replicas are right, and run 'understudy node rebuild %d'", fault.node)
 		case fault.stopped == message.Restoring:

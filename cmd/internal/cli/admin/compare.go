@@ -29,7 +29,8 @@ cluster also does this by itself once a day.
 
 A replica that differs from an agreeing majority is quarantined: it stops, and keeps its
 data until you run 'understudy node rebuild'. A recent copy does not count towards that
-majority. If nobody is quarantined, name the right replica with 'understudy node trust'.
+majority. If no majority decides, the partition refuses data commands until you name the
+right replica with 'understudy node trust'.
 
 The exit code is 1 if replicas differ, and 3 if some replica could not be compared.`,
 		Example: `  understudy compare

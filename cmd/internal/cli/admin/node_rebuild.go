@@ -53,7 +53,8 @@ func newNodeRebuild() *cobra.Command {
 		Short: "Replace a node's stopped replicas with copies from the other nodes",
 		Long: `Delete the data of the node's stopped replicas, wait until the other replicas have repaired
 them, and compare the result. Use this for a replica that 'understudy compare' has
-quarantined, once you are sure that the majority is right.
+quarantined, once you are sure that the majority is right. If the replica holds the last copy
+of some writes, copy the node's data directory first.
 
 The command changes nothing unless a majority of each partition's replicas is working. It
 never deletes a running replica.`,

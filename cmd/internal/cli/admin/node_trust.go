@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -27,9 +28,9 @@ func newNodeTrust() *cobra.Command {
 		Long: `Use this when 'understudy compare' has found a difference but quarantined nobody, and you
 know that this node holds the right data.
 
-The node takes the lead of the partition. Each replica that differs from it is then deleted
-and copied from it, one at a time, while the partition keeps serving. That needs at least
-three replicas. It is safe to interrupt or repeat the command.`,
+The node takes the lead of the partition. Each replica that differs from it is then replaced
+with a copy of it, one at a time. Afterwards the partition serves data commands again. It is
+safe to interrupt or repeat the command.`,
 		Example: `  understudy node trust 3 --partition 5 --dry-run
   understudy node trust 3 --partition 5`,
 		Args: cli.Exactly(1),
@@ -113,16 +114,94 @@ func (r replicaRun) trust(ctx context.Context, result *trustResult, partition in
 		}
 		if result.DryRun || len(differing) == 0 || rebuilds == 2*len(c.Replicas) {
 			result.Partitions = append(result.Partitions, c)
-			return nil
+			if result.DryRun || len(differing) > 0 {
+				return nil
+			}
+			return r.endDispute(ctx, partition, result.Node)
 		}
-		if err := r.displace(ctx, partition, result.Node, differing[0]); err != nil {
-			return err
-		}
-		if err := r.rebuild(ctx, differing[0], partition); err != nil {
+		if err := r.replace(ctx, partition, result.Node, differing[0]); err != nil {
 			return err
 		}
 		result.Rebuilt = append(result.Rebuilt, rebuiltReplica{partition, differing[0]})
 	}
+}
+
+// replace gives the replica on another node the data of the trusted node. A replica that the partition needs for its majority
+// cannot be erased, so it adopts that data while it runs.
+func (r replicaRun) replace(ctx context.Context, partition int, trusted, other ring.NodeID) error {
+	isNeeded := false
+	err := r.poll(ctx, func(v status.View) string {
+		s, _ := v.Answers[other].Replica(partition)
+		isNeeded = !hasStopped(s) && checkRepairable(v, partition, other) != nil
+		return ""
+	})
+	switch {
+	case err != nil:
+		return err
+	case isNeeded:
+		return r.adopt(ctx, partition, trusted, other)
+	}
+	if err := r.displace(ctx, partition, trusted, other); err != nil {
+		return err
+	}
+	return r.rebuild(ctx, other, partition)
+}
+
+// sourceRequest names the trusted node as a source. An earlier release would take it for a request to erase a stopped replica,
+// so its Applied matches no replica.
+func sourceRequest(v status.View, partition int, trusted ring.NodeID) message.RebuildRequest {
+	return message.RebuildRequest{Source: raft.ID(trusted), Comparison: readComparison(v, partition, 0).Entry, Applied: math.MaxInt64}
+}
+
+// adopt makes the trusted node the leader of a partition, and has the replica on another node install a new snapshot from it.
+func (r replicaRun) adopt(ctx context.Context, partition int, trusted, other ring.NodeID) error {
+	var obstacle error
+	wrongUpTo, deadline := raft.Index(math.MaxInt64), time.Now().Add(r.timeout)
+	err := r.poll(ctx, func(v status.View) string {
+		s, _ := v.Answers[other].Replica(partition)
+		request := sourceRequest(v, partition, trusted)
+		switch leader := v.Leader(partition); {
+		case s.Raft.Snapshot > wrongUpTo:
+			obstacle = nil
+			return ""
+		case leader != trusted:
+			obstacle = fmt.Errorf("node %d has not taken the lead of partition %d: see 'understudy status'", trusted, partition)
+			r.send(leader, partition, message.RebuildRequest{Trusted: request.Source, Comparison: request.Comparison})
+		default:
+			if s.Raft.Delivered > 0 && (wrongUpTo == math.MaxInt64 || s.CatchUp.Stage.NeedsSnapshot()) {
+				wrongUpTo, deadline = s.Raft.Delivered, time.Now().Add(beginLimit)
+			}
+			obstacle = fmt.Errorf("node %d has not copied partition %d: check that both nodes run this release, and repeat the command", other, partition)
+			r.send(other, partition, request)
+		}
+		if time.Now().After(deadline) {
+			return ""
+		}
+		return fmt.Sprintf("partition %d: copying the data to node %d", partition, other)
+	})
+	return cmp.Or(err, obstacle)
+}
+
+// endDispute makes the replicas that equal the trusted node's serve again, even if a replica that has differed is down.
+func (r replicaRun) endDispute(ctx context.Context, partition int, trusted ring.NodeID) error {
+	var obstacle error
+	began := time.Now()
+	err := r.poll(ctx, func(v status.View) string {
+		obstacle = nil
+		for _, replica := range readComparison(v, partition, 0).Replicas {
+			if replica.report.Differs {
+				r.send(replica.Node, partition, sourceRequest(v, partition, trusted))
+			}
+			if replica.report.Disputed {
+				obstacle = fmt.Errorf("node %d still refuses the commands of partition %d: repeat the command", replica.Node, partition)
+			}
+		}
+		if obstacle == nil || time.Since(began) >= r.timeout {
+			return ""
+		}
+		return fmt.Sprintf("partition %d: resuming data commands", partition)
+	})
+	return cmp.Or(err, obstacle)
 }
 
 // displace makes the trusted node the leader of a partition, and has the replica on another node quarantined.
@@ -166,7 +245,8 @@ func (r replicaRun) trustAndReport(ctx context.Context, result trustResult, part
 	if result.DryRun {
 		return err
 	}
-	return cmp.Or(err, comparisonError(result.Partitions))
+	lacksOnlyAbsent := func(c comparedPartition) bool { return c.Result == resultIncomplete && c.has(stateNoAnswer) }
+	return cmp.Or(err, comparisonError(slices.DeleteFunc(result.Partitions, lacksOnlyAbsent)))
 }
 
 func (r replicaRun) printTrust(result trustResult) error {

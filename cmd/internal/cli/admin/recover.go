@@ -180,6 +180,8 @@ func printInspection(out io.Writer, r recovery.Report, file string) {
 			state = fmt.Sprintf("no snapshot before entry %d", requested)
 		case isBehind:
 			state = "snapshot lost"
+		case replica.Conflict:
+			state = "has writes that others lost"
 		case replica.Quarantined:
 			state = "quarantined"
 		case replica.Removed:

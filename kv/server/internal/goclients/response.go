@@ -124,7 +124,7 @@ func problemOfRefusal(p *message.Response) Problem {
 		switch string(p.Body) {
 		case message.DiskFull:
 			return diskFull
-		case message.Blocked, message.HandingOver, message.Premature:
+		case message.Blocked, message.HandingOver, message.Premature, message.Disputed:
 			return blocked
 		}
 		return overloaded
