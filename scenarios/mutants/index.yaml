@@ -254,6 +254,12 @@ Failures:
     mutants: [H03]
   - rule: A damaged replica is found, and stays quarantined.
     mutants: [CP01, CP02, CP05, CP11, CP12]
+  - rule: Replicas that are known to differ refuse data commands while no majority decides.
+    mutants: [LC07]
+  - rule: A replica does not overwrite entries that it knows to be committed.
+    mutants: [LC01, LC02, LC03, LC04]
+  - rule: A damaged journal is kept until its groups are repaired.
+    mutants: [LC05, LC06]
   - rule: A move compares before it drops a healthy replica.
     mutants: [CP10]
   - rule: A sound replica is not accused.
@@ -5092,3 +5098,31 @@ Memory and eviction:
   bug: the front end learns of a new leader only at its next poll
   package: kv/server/resp
   checks: [TestSimulatedStrictCountsFollowALeaderChange]
+- id: LC01
+  bug: a restart makes a replica forget which entries are committed
+  package: raft
+  checks: [TestScripts]
+- id: LC02
+  bug: the entries of a second leader of one term count as equal
+  package: raft
+  checks: [TestScripts]
+- id: LC03
+  bug: a snapshot replaces the last copy of committed entries
+  package: raft
+  checks: [TestScripts]
+- id: LC04
+  bug: an idle replica never records that its last entries are committed
+  package: raft/peer
+  checks: [TestAnIdleReplicaSavesItsCommitIndexOnce]
+- id: LC05
+  bug: the second start erases a damaged journal
+  package: raft/journal
+  checks: [TestDamagedLogIsKeptUntilAllGroupsAreRepaired]
+- id: LC06
+  bug: a compaction erases the entries that follow a damaged snapshot
+  package: raft/journal
+  checks: [TestEntriesAfterALostSnapshotAreKept]
+- id: LC07
+  bug: replicas that are known to differ answer reads
+  package: raft/peer
+  checks: [TestDataIsRefusedWhileNoMajorityDecides]
