@@ -26,6 +26,7 @@ faults:
   - {kind: clog, target: any, every: 40s, for: 2s}
   - {kind: clog-link, target: any, every: 40s, for: 2s}
   - {kind: stall, target: any, every: 40s, for: 2s}
+  - {kind: suspend, target: any, every: 40s, for: 2s}
   - {kind: slow-node, target: any, every: 40s, for: 2s}
   - {kind: crash-client, target: any, every: 40s, for: 2s}
   - {kind: close-client, target: any, every: 40s, for: 2s}

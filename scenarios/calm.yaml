@@ -1,7 +1,7 @@
 name: calm
 claim: Without faults, every operation is answered and all replicas agree.
 duration: 5m
-cluster: {nodes: 3, partitions: 2, replication: 3, leases: 0.25}
+cluster: {nodes: 3, partitions: 2, replication: 3}
 workload: {clients: 4, keys: 8, pause: 2s, reads: 0.4}
 network: {latency: 1ms}
 disk: {sync: 500us}

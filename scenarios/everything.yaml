@@ -64,5 +64,5 @@ faults:
   - {kind: stop, target: any, every: 6s, for: 3s}
   - {kind: rot-snapshot, target: any, every: 8s, for: 1s}
   - {kind: cut-client, target: any, every: 3s, for: 3s}
-  - {kind: stale-disk, target: any, every: 12s, for: 3s}
   - {kind: suspend, target: leader, every: 12s, for: 4s}
+  - {kind: stale-disk, target: any, every: 12s, for: 3s}

@@ -55,8 +55,8 @@ func TestSimulatedCostsOfSharding(t *testing.T) {
 		"one SET":       {costLoad{1, 1, setCommand}, 8, 3.1},
 		"SET":           {costLoad{64, 1, setCommand}, 2, 0.23},
 		"pipelined SET": {costLoad{8, 16, setCommand}, 1.85, 0.16},
-		"pipelined GET": {costLoad{1, 16, getCommand}, 1.2, 0},
-		"MGET":          {costLoad{8, 1, mgetBesideWrites}, 16.5, 0.16},
+		"pipelined GET": {costLoad{1, 16, getCommand}, 4, 0},
+		"MGET":          {costLoad{8, 1, mgetBesideWrites}, 44, 0.16},
 		"scripts":       {costLoad{1, 16, limiterCommand}, 9.8, 1.85},
 	} {
 		t.Run(name, func(t *testing.T) {

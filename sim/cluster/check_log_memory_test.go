@@ -12,7 +12,7 @@ import (
 func TestLogsBeyondTheirShareAreFound(t *testing.T) {
 	for name, factor := range map[string]int{"the plan's share": 1, "a larger share": 100} {
 		p := plan.Draw(leaderCrashes, 1)
-		p.Strikes, p.Duration = nil, time.Second
+		p.Strikes, p.Duration = nil, 2*time.Second
 		p.Work.Long, p.Limits = 0.5, plan.Limits{Scale: 55}
 		r := newRun(p)
 		r.parts.settings = func(c *node.Config) { c.LogBytes *= factor }

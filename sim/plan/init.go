@@ -21,7 +21,6 @@ func (s Scenario) drawsInit(seed sim.Seed) bool {
 // useInitCluster replaces the cluster that was drawn. Changes of the partition count keep their range.
 func (d *drawing) useInitCluster(s Scenario) {
 	d.plan.Cluster = initCluster
-	d.plan.Cluster.Leases = s.Cluster.Leases == 1
 	if !slices.ContainsFunc(s.Faults, func(f Fault) bool { return f.Kind == ChangePartitions }) {
 		d.counts = Range{initCluster.Partitions, initCluster.Partitions}
 	}

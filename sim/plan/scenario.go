@@ -60,7 +60,7 @@ type ClusterSize struct {
 	Replication Range `yaml:"replication"` // capped at the number of nodes
 	// Auto lets the cluster choose its partition count and its prefix rules after the start.
 	Auto bool `yaml:"auto"`
-	// Leases is the share of plans whose leaders answer reads by lease. Plans with the default cluster do so only if it is 1.
+	// Leases is the share of plans whose leaders answer reads by lease. It does not apply to the plans that Init selects.
 	Leases float64 `yaml:"leases"`
 	// Zones, Fill and Large are the ranges of [Cluster.Zones], [Cluster.Fill] and [Cluster.Large].
 	Zones Range `yaml:"zones"`

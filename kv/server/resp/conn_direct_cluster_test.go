@@ -100,7 +100,11 @@ func TestDirectReadsWhileLeadersChange(t *testing.T) {
 // atLeader runs a test on a simulated cluster without faults. It passes a connection to the leader of the key k, and
 // one to a follower.
 func atLeader(t *testing.T, test func(t *testing.T, c *simtest.Cluster, leader, other *redis.Client)) {
-	simtest.Run(t, simtest.Config{Scenario: "calm", Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
+	atLeaderIn(t, "calm", test)
+}
+
+func atLeaderIn(t *testing.T, scenario string, test func(t *testing.T, c *simtest.Cluster, leader, other *redis.Client)) {
+	simtest.Run(t, simtest.Config{Scenario: scenario, Seeds: simulatedSeeds()}, func(t *testing.T, c *simtest.Cluster) {
 		time.Sleep(5 * time.Second)
 		var leader, other *redis.Client
 		for _, address := range c.Addresses() {
@@ -172,7 +176,7 @@ func TestSimulatedDirectReadsSeeExpiry(t *testing.T) {
 
 // A group that looks idle quiesces and gives up its lease.
 func TestSimulatedDirectReadsKeepTheLease(t *testing.T) {
-	atLeader(t, func(t *testing.T, _ *simtest.Cluster, leader, _ *redis.Client) {
+	atLeaderIn(t, "testdata/leases.yaml", func(t *testing.T, _ *simtest.Cluster, leader, _ *redis.Client) {
 		const reads = 100
 		leader.Get(t.Context(), "k") // wakes the group
 		time.Sleep(150 * time.Millisecond)

@@ -23,7 +23,7 @@ function readPalette() {
 // The groups of faults, which share a colour.
 const faultGroups = {
   process: ['crash', 'stop', 'pause', 'slow-node', 'crash-client', 'close-client', 'absent'],
-  net: ['isolate', 'split', 'cut-link', 'cut-pair', 'cut-client', 'swizzle', 'clog', 'clog-link', 'stall'],
+  net: ['isolate', 'split', 'cut-link', 'cut-pair', 'cut-client', 'swizzle', 'clog', 'clog-link', 'stall', 'suspend'],
   disk: [
     'slow-disk', 'stick-disk', 'exhaust-files', 'fail-sync', 'fail-append', 'fail-file', 'fail-read', 'fill-disk', 'crowd-disk', 'corrupt',
     'corrupt-snapshot', 'rot-snapshot', 'misdirect', 'lose-log', 'lose-snapshot', 'wipe', 'stale-disk',
