@@ -49,7 +49,7 @@ func (c *nodeConfig) protectPorts() error {
 	peer, redis := c.security.openPorts()
 	kinds, addresses := c.listenAddresses(peer, redis && node.DefaultUserIsOpen(c.users), false)
 	if len(kinds) > 0 {
-		return invalid(fmt.Errorf("%s (%s). %s", setup.DescribeOpenPorts(kinds), strings.Join(addresses, ", "), c.waysToStart()))
+		return invalid(fmt.Errorf("%s (%s). %s", setup.DescribeOpenPorts(kinds), strings.Join(addresses, ", "), c.waysToStart(kinds[0] == "peer")))
 	}
 	if kinds, _ := c.listenAddresses(false, redis, false); len(kinds) > 0 {
 		c.security.password = func([]byte) bool { return false }
@@ -58,11 +58,14 @@ func (c *nodeConfig) protectPorts() error {
 }
 
 // waysToStart lists what an operator can do about open ports.
-func (c nodeConfig) waysToStart() string {
+func (c nodeConfig) waysToStart(peerPortOpen bool) string {
 	protect := "Give all nodes --secret-file (in a running cluster, first together with --secret-optional), or certificates with --tls-cert"
-	if c.security.peers.TLS != nil {
+	switch {
+	case c.security.peers.TLS != nil:
 		protect = "Give all nodes --password-file or --secret-file, or set --tls-auth-clients to yes"
-	} else if c.security.password != nil || !node.DefaultUserIsOpen(c.users) {
+	case !peerPortOpen:
+		protect = "Give all nodes --password-file, --secret-file, or certificates with --tls-cert"
+	case c.security.password != nil || !node.DefaultUserIsOpen(c.users):
 		protect = "Passwords and users do not protect the peer port. " + protect
 	}
 	allow := "--allow-open-ports"

@@ -28,6 +28,7 @@ func TestOpenPortsBeyondLoopback(t *testing.T) {
 		{peer: local, redis: "[::1]:1", optional: "localhost:1"},
 		{peer: remote, redis: local, want: "the peer port is open"},
 		{peer: local, redis: ":1", want: "the redis port is open"},
+		{peer: local, redis: remote, want: "--password-file"},
 		{peer: local, redis: local, optional: "0.0.0.0:1", want: "(0.0.0.0:1)"},
 		{peer: remote, redis: remote, security: Security{PasswordFile: file}, want: "do not protect the peer port"},
 		{peer: remote, redis: remote, users: closed, want: "do not protect the peer port"},
