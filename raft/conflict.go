@@ -89,11 +89,12 @@ func appendTermStarts(b []byte, number protowire.Number, starts []TermStart) []b
 
 // readTermStarts decodes the current field of d.
 func readTermStarts(d *field.Reader) (starts []TermStart) {
-	const numbersEach = 3
-	numbers := d.Uints(numbersEach * MaxTermStarts)
-	d.Check(len(numbers)%numbersEach == 0)
-	for ; len(numbers) >= numbersEach; numbers = numbers[numbersEach:] {
-		starts = append(starts, TermStart{Index(numbers[0]), Term(numbers[1]), Stamp(numbers[2])})
+	for triple := range slices.Chunk(d.Uints(3*MaxTermStarts), 3) {
+		d.Check(len(triple) == 3)
+		if d.Failed() {
+			return nil
+		}
+		starts = append(starts, TermStart{Index(triple[0]), Term(triple[1]), Stamp(triple[2])})
 	}
 	return starts
 }
