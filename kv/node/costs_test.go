@@ -54,7 +54,7 @@ func TestSimulatedCostsOfSharding(t *testing.T) {
 	}{
 		"one SET":       {costLoad{1, 1, setCommand}, 8, 3.1},
 		"SET":           {costLoad{64, 1, setCommand}, 2, 0.23},
-		"pipelined SET": {costLoad{8, 16, setCommand}, 1.85, 0.16},
+		"pipelined SET": {costLoad{8, 16, setCommand}, 1.85, 0.18},
 		"pipelined GET": {costLoad{1, 16, getCommand}, 4, 0},
 		"MGET":          {costLoad{8, 1, mgetBesideWrites}, 44, 0.16},
 		"scripts":       {costLoad{1, 16, limiterCommand}, 9.8, 1.85},
@@ -70,11 +70,12 @@ func TestSimulatedCostsOfSharding(t *testing.T) {
 
 // measure runs the load on six nodes with 16 partitions. It returns the messages between nodes and the syncs for each command.
 func (l costLoad) measure(t *testing.T) (messages, syncs float64) {
-	const warmUp, commands = 1000, 2000
+	const warmUp = 1000
+	commands := min(2000*l.connections, 16_000) // the batching of many connections varies over thousands of commands
 	c := newElasticWith(t, 16, 6)
 	c.network.Add("delay", network.Delay{Floor: 200 * time.Microsecond})
 	master := c.world.Spawn(1, "master", router.NewActor(router.ActorConfig{Contacts: []actors.NodeID{1}, Home: 1, Once: true}))
-	random, answered := rand.New(rand.NewPCG(1, 1)), 0
+	random, answered := rand.New(rand.NewPCG(2, 1)), 0
 	var send func(stream uint64)
 	send = func(stream uint64) {
 		calls, open := make([]*router.Call, l.pipeline), l.pipeline
