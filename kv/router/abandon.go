@@ -3,7 +3,6 @@ package router
 import (
 	"errors"
 	"slices"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,8 +19,8 @@ var ErrAbandoned = errors.New("the command was not run, because it was delayed a
 
 // delays records the failures that have delayed calls.
 type delays struct {
-	count     atomic.Uint64 // see [Client.Delays]
-	isDue     bool          // the next Flush withdraws calls before it sends any
+	count     counter // see [Client.Delays]
+	isDue     bool    // the next Flush withdraws calls before it sends any
 	checkedAt time.Duration
 }
 
