@@ -95,7 +95,7 @@ func (n threeNodes) master(ctx context.Context) (endpoint, error) {
 	if err := first.awaitWrites(ctx); err != nil {
 		return first, err
 	}
-	routes, err := (&target{addresses: c.Redis, tls: c.TLS}).leaderRoutes(ctx, 1)
+	routes, err := (&target{addresses: c.Redis, tls: c.TLS, cluster: c}).leaderRoutes(ctx, 1)
 	if err != nil {
 		return first, err
 	}
