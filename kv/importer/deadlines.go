@@ -11,7 +11,7 @@ import (
 	"github.com/understudy-kv/understudy/kv/store"
 )
 
-// clockMargin is how far the clocks of the source, the import and the cluster may differ, in milliseconds.
+// clockMargin is how far the clocks of the source and the cluster may differ, in milliseconds.
 const clockMargin = 500
 
 // A deadlineTable remembers when the keys of a shard expire.

@@ -234,7 +234,7 @@ func (f *follower) step(ctx context.Context) error {
 	if err := f.writeCopies(); err != nil {
 		return err
 	}
-	f.deadlines.settle(f.publish().UnixMilli())
+	f.deadlines.settle(f.tally.clusterTime(f.publish()))
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.monitorErr
@@ -266,10 +266,10 @@ func (f *follower) applyAndRecord(ctx context.Context, units []unit) error {
 			if c.failed && c.isKeyless() {
 				return errors.New("the source has swapped one of its databases with a database above 15, which the cluster does not have")
 			}
-			if !f.deadlines.isExpiry(c, now.UnixMilli()) || slices.ContainsFunc(c.keys, f.repairs.isStale) {
+			if !f.deadlines.isExpiry(c, f.tally.clusterTime(now)) || slices.ContainsFunc(c.keys, f.repairs.isStale) {
 				f.lastWrite, f.lastWriteEnd = now, u.end
 			}
-			f.record(c, now.UnixMilli())
+			f.record(c, f.tally.clusterTime(now))
 		}
 		f.position = u.end
 		f.commands += int64(len(u.commands))

@@ -190,21 +190,26 @@ func (im *Importer) prepare(ctx context.Context) error {
 	if err := im.options.Selection.Validate(); err != nil || im.options.Cluster == nil {
 		return err
 	}
-	if err := im.awaitLevel(ctx); err != nil || im.options.KeepExisting {
+	if err := im.awaitLevel(ctx); err != nil {
 		return err
 	}
 	var keys int64
 	counted := make(chan error, 1)
 	go func() {
 		var err error
-		keys, err = im.countSelected()
+		if !im.options.KeepExisting {
+			keys, err = im.countSelected()
+		}
+		if err == nil {
+			im.compareClocks()
+		}
 		counted <- err
 	}()
 	select {
 	case <-ctx.Done():
 		return ErrInterrupted
 	case err := <-counted:
-		if err != nil {
+		if err != nil || im.options.KeepExisting {
 			return err
 		}
 	}

@@ -144,7 +144,7 @@ func (l *loader) load(it *rdb.Item) error {
 	if it.IsKey && l.visit != nil && !l.visit(it) {
 		return nil
 	}
-	if it.ExpiresAt != 0 && it.ExpiresAt < time.Now().UnixMilli() {
+	if it.ExpiresAt != 0 && it.ExpiresAt < l.tally.clusterTime(time.Now()) {
 		l.tally.update(func(r *Report) { r.Expired++ })
 		return nil
 	}

@@ -241,7 +241,7 @@ func (f *follower) fetch(c *conn, keys []dbKey) (copies []keyCopy, err error) {
 			return nil, err
 		}
 		if after == before {
-			payload, deadline := f.control.parseDump(dump, ttl)
+			payload, deadline := f.control.parseDump(dump, ttl, f.tally.clusterTime(time.Now()))
 			copies = append(copies, keyCopy{k, after, payload, deadline})
 		}
 		before = after
@@ -315,8 +315,9 @@ func (c *control) appendDump(request []byte, key string) []byte {
 // PTTL and PEXPIRETIME return these numbers for an absent key, and for a key that does not expire.
 const noKey, noDeadline = -2, -1
 
-// parseDump decodes the replies to the commands of appendDump. The payload is nil if the key does not exist.
-func (c *control) parseDump(dump, ttl reply.Value) (payload []byte, deadline int64) {
+// parseDump decodes the replies to the commands of appendDump. The payload is nil if the key does not exist. now is the
+// cluster's time in milliseconds.
+func (c *control) parseDump(dump, ttl reply.Value, now int64) (payload []byte, deadline int64) {
 	switch n, _ := redis.ParseInt(ttl.Text); {
 	case dump.Null || n == noKey:
 		return nil, 0
@@ -325,6 +326,6 @@ func (c *control) parseDump(dump, ttl reply.Value) (payload []byte, deadline int
 	case c.absolute:
 		return dump.Text, n
 	default:
-		return dump.Text, time.Now().UnixMilli() + n
+		return dump.Text, now + n
 	}
 }

@@ -121,6 +121,8 @@ type tally struct {
 	mayEvict      func(db uint8, key string, hasTTL bool) bool
 	// onlyShortKeys is set before the import begins if the cluster is below [store.LimitsLevel].
 	onlyShortKeys bool
+	// clockError is the cluster's time minus the local time, in milliseconds. It is also set before the import begins.
+	clockError int64
 }
 
 type counts struct {

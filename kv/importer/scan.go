@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/understudy-kv/understudy/kv/reply"
 )
@@ -199,7 +200,7 @@ func (s *scanner) copyPage(c *conn, db int, cursor string) (next string, err err
 			return "", err
 		}
 		s.im.read.Add(int64(len(dump.Text)))
-		if payload, deadline := s.control.parseDump(dump, ttl); payload != nil && s.failure == nil {
+		if payload, deadline := s.control.parseDump(dump, ttl, s.im.tally.clusterTime(time.Now())); payload != nil && s.failure == nil {
 			s.failure = s.loader.load(decodeDump(dbKey{db, string(key.Text)}, payload, deadline))
 		}
 	}
