@@ -208,7 +208,7 @@ tests:
           - exp_labels: {severity: critical, job: understudy}
             exp_annotations:
               summary: Replicas hold different data.
-              description: "A comparison in understudy has found a difference. Run `understudy compare`."
+              description: "Replicas in understudy differ, or most have lost acknowledged writes. Run `understudy status`."
               remedy: "Copy the data directories, find out which replicas are right, and rebuild the others. See docs/operate/recovery.md#if-replicas-differ"
 
   - name: a disk is stuck, or a replica stops
