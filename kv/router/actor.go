@@ -48,8 +48,8 @@ type ActorConfig struct {
 	// Silence is how long a leader may leave its calls unanswered before all replicas of the partition are asked
 	// whether they lead. A leader whose answers have been slow gets up to Resend. The default is 200 ms.
 	Silence time.Duration
-	// Resend is how long a call waits for the same leader before it is sent again. It doubles each time. The default is
-	// 1 s.
+	// Resend is how long a call waits for the same leader before it is sent again. It grows: see [Call.resendWait]. The
+	// default is 1 s.
 	Resend time.Duration
 	// Backoff is the shortest pause after a failed attempt, and BackoffMax the longest. Each pause is randomly
 	// shortened by up to half. The defaults are 10 ms and 500 ms.

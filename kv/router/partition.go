@@ -407,6 +407,17 @@ func (p *partition) silentAt() time.Duration {
 	return max(p.lastHeard, p.queues[atLeader].first.value.sentAt) + silence
 }
 
+// resendWait returns how long a call waits for an answer to its last copy. The wait doubles with each unanswered copy, but only
+// once for a short call. Its copies cost little, and a few lost messages would otherwise delay it for many seconds.
+func (c *Call) resendWait() time.Duration {
+	doublings := 1
+	if c.isPiece() || c.isLong() {
+		doublings = 10
+	}
+	unanswered := c.sends - c.fetches - c.refusals
+	return c.actor.config.Resend << min(max(unanswered-1, 0), doublings)
+}
+
 // expire continues the search, gives up a silent leader and resends overdue calls. The next Flush sets the timer again.
 func (p *partition) expire(ctx actors.Context) {
 	a := p.actor
@@ -424,17 +435,15 @@ func (p *partition) expire(ctx actors.Context) {
 		p.dropLeader()
 		p.startSearch(ctx)
 	}
-	// A leader that answers other calls may have lost this request or its response, or may only be slow. So the wait
-	// doubles with each unanswered send.
+	// A leader that answers other calls may have lost this request or its response, or may only be slow.
 	for k := p.queues[atLeader].first; k != nil && k.value.sentAt+a.config.Resend <= a.now; {
 		c := k.value
 		k = k.next
 		if a.now < c.noCopyUntil {
 			continue
 		}
-		unanswered := c.sends - c.fetches - c.refusals
 		// A pop may have been sent many times while it waited behind others.
-		if c.ticket != nil || c.sentAt+a.config.Resend<<min(max(unanswered-1, 0), 10) <= a.now {
+		if c.ticket != nil || c.sentAt+c.resendWait() <= a.now {
 			a.note(markResent)
 			p.flow.stalled = p.flow.stalled || c.isLongWrite()
 			p.retry(c)
