@@ -20,7 +20,8 @@ type laggingCluster struct {
 
 func (c laggingCluster) Submit(calls []*router.Call) {
 	for _, call := range calls {
-		if done := call.Done; call.Ops[0].Kind == store.EvalReadOnly {
+		if call.Ops[0].Kind == store.EvalReadOnly {
+			done := call.Done
 			call.Done = func(call *router.Call) {
 				var now int64
 				if _, err := fmt.Sscanf(string(call.Results[0].Value), ":%d", &now); err != nil {
