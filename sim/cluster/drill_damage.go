@@ -277,14 +277,18 @@ func (d *drill) requireRefusal() {
 	d.require(errors.Is(q.Err, router.ErrDisputed), check.DamageContained, "a read of replicas that are known to differ ended with %v", q.Err)
 }
 
-// adoptFrom sends the requests of 'understudy node trust' for a damaged replica that the partition needs for its majority.
+// adoptFrom sends the requests of 'understudy node trust' for a damaged replica that the partition needs for its majority, and for
+// the copies that healing has made of it.
 func (d *drill) adoptFrom(trusted, n actors.NodeID) {
 	repaired := d.compareUntil(func() bool {
-		if len(d.damaged([]actors.NodeID{n})) == 0 {
+		damaged := d.damaged(d.run.running())
+		if len(damaged) == 0 {
 			return !d.replicaOn(trusted).Comparison.Disputed
 		}
 		d.giveLead(trusted)
-		d.run.world.Send(peerOf(n, d.partition), message.RebuildRequest{Source: raft.ID(trusted), Comparison: d.replicaOn(n).Comparison.Entry})
+		for _, n := range damaged {
+			d.run.world.Send(peerOf(n, d.partition), message.RebuildRequest{Source: raft.ID(trusted), Comparison: d.replicaOn(n).Comparison.Entry})
+		}
 		d.sleep(promptly)
 		return false
 	})
